@@ -10,6 +10,7 @@
 
   <modules>
     <module>proto</module>
+    <module>runtime</module>
     <module>space-allocator</module>
     <module>s3-adapter</module>
     <module>cache</module>
@@ -90,9 +91,11 @@
       <dependency><groupId>org.junit</groupId><artifactId>junit-bom</artifactId><version>${junit.version}</version><type>pom</type><scope>import</scope></dependency>
 
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId><version>${project.version}</version></dependency>

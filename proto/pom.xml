@@ -4,12 +4,9 @@
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>io.curvefs</groupId><artifactId>curvefs</artifactId><version>0.1.0-SNAPSHOT</version></parent>
   <artifactId>curvefs-proto</artifactId>
-  <name>CurveFS: what all processes share: wire and log contract, metrics</name>
+  <name>CurveFS: wire and log contract</name>
   <dependencies>
     <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId></dependency>
-    <dependency><groupId>io.netty</groupId><artifactId>netty-handler</artifactId></dependency>
-    <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-registry-prometheus</artifactId></dependency>
-    <dependency><groupId>com.github.jnr</groupId><artifactId>jnr-ffi</artifactId></dependency>
   </dependencies>
   <build>
     <plugins>
@@ -25,7 +22,6 @@
             <!-- What other modules test with; our own tests stay here. -->
             <configuration>
               <includes>
-                <include>io/curvefs/rpc/testing/**</include>
                 <include>io/curvefs/testing/**</include>
                 <include>META-INF/services/**</include>
               </includes>

@@ -6,8 +6,9 @@
   <artifactId>curvefs-space-allocator</artifactId>
   <name>CurveFS: space on block volumes</name>
   <dependencies>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>com.github.jnr</groupId><artifactId>jnr-ffi</artifactId></dependency>
   </dependencies>
   <build>

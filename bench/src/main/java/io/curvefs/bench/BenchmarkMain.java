@@ -1,6 +1,6 @@
 package io.curvefs.bench;
 
-import io.curvefs.client.cli.SubcommandRunner;
+import io.curvefs.cli.support.SubcommandRunner;
 import picocli.CommandLine.Command;
 
 /**

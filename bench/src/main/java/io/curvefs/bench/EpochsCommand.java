@@ -1,12 +1,12 @@
 package io.curvefs.bench;
 
-import io.curvefs.client.cli.JsonOutput;
-import io.curvefs.client.epochs.EpochsBenchmark;
-import io.curvefs.client.epochs.EpochsOptions;
-import io.curvefs.client.epochs.EpochsReport;
-import io.curvefs.client.installation.LocalInstallation;
-import io.curvefs.client.quickstart.TrainingDataset;
+import io.curvefs.bench.epochs.EpochsBenchmark;
+import io.curvefs.bench.epochs.EpochsOptions;
+import io.curvefs.bench.epochs.EpochsReport;
+import io.curvefs.cli.quickstart.TrainingDataset;
+import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.localcluster.LocalInstallation;
 import java.io.IOException;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;

@@ -1,10 +1,10 @@
 package io.curvefs.bench;
 
-import io.curvefs.client.cli.JsonOutput;
-import io.curvefs.client.installation.LocalInstallation;
-import io.curvefs.client.trial.CrashTestOptions;
-import io.curvefs.client.trial.CrashTestReport;
-import io.curvefs.client.trial.VolumeCrashTest;
+import io.curvefs.bench.crash.CrashTestOptions;
+import io.curvefs.bench.crash.CrashTestReport;
+import io.curvefs.bench.crash.VolumeCrashTest;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.localcluster.LocalInstallation;
 import java.io.IOException;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;

@@ -1,7 +1,7 @@
 package io.curvefs.bench;
 
-import io.curvefs.client.installation.CurvefsHome;
-import io.curvefs.client.installation.LocalInstallation;
+import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.localcluster.LocalInstallation;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

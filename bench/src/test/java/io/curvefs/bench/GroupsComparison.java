@@ -2,8 +2,8 @@ package io.curvefs.bench;
 
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
-import io.curvefs.client.bench.ParallelRunner;
-import io.curvefs.client.bench.Quantiles;
+import io.curvefs.cli.bench.ParallelRunner;
+import io.curvefs.cli.bench.Quantiles;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.LocalCluster;

@@ -11,7 +11,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
 import io.curvefs.cache.queue.TierWriteQueue;
-import io.curvefs.flow.CircuitBreaker;
+import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.channels.ClosedByInterruptException;

@@ -2,7 +2,7 @@ package io.curvefs.cache.tier;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
-import io.curvefs.flow.ConcurrencyLimit;
+import io.curvefs.runtime.flow.ConcurrencyLimit;
 import java.io.InterruptedIOException;
 import java.util.ArrayDeque;
 import java.util.Deque;

@@ -13,7 +13,7 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.flow.CircuitBreaker;
+import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -10,7 +10,7 @@ import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.flow.CircuitBreaker;
+import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

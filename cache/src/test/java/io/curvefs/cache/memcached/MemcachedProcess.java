@@ -3,7 +3,7 @@ package io.curvefs.cache.memcached;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.Threads;
-import io.curvefs.rpc.testing.FreePorts;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.File;

@@ -19,7 +19,7 @@ import io.curvefs.cache.memcached.TestOptions;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.flow.ConcurrencyLimit;
+import io.curvefs.runtime.flow.ConcurrencyLimit;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;

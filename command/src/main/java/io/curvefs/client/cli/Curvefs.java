@@ -1,5 +1,35 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.cli.backup.BackupCommand;
+import io.curvefs.cli.backup.RestoreCommand;
+import io.curvefs.cli.bench.BenchCommand;
+import io.curvefs.cli.cache.CacheClusterCommand;
+import io.curvefs.cli.cache.WarmupCommand;
+import io.curvefs.cli.check.CompactCommand;
+import io.curvefs.cli.check.FsckCommand;
+import io.curvefs.cli.check.GcCommand;
+import io.curvefs.cli.clone.CloneCommand;
+import io.curvefs.cli.cluster.BalanceCommand;
+import io.curvefs.cli.cluster.ClientsCommand;
+import io.curvefs.cli.cluster.ClusterCommand;
+import io.curvefs.cli.dump.DumpCommand;
+import io.curvefs.cli.dump.LoadCommand;
+import io.curvefs.cli.fs.FsCommand;
+import io.curvefs.cli.inspect.InfoCommand;
+import io.curvefs.cli.inspect.SummaryCommand;
+import io.curvefs.cli.mount.MountCommand;
+import io.curvefs.cli.mount.UmountCommand;
+import io.curvefs.cli.profile.ProfileCommand;
+import io.curvefs.cli.quickstart.QuickstartCommand;
+import io.curvefs.cli.quickstart.StopCommand;
+import io.curvefs.cli.quota.QuotaCommand;
+import io.curvefs.cli.server.MetaServerCommand;
+import io.curvefs.cli.server.S3Command;
+import io.curvefs.cli.stats.StatsCommand;
+import io.curvefs.cli.support.SubcommandRunner;
+import io.curvefs.cli.trash.TrashCommand;
+import io.curvefs.cli.volume.VolumeCommand;
+import io.curvefs.csi.CsiCommand;
 import picocli.CommandLine.Command;
 
 /** The {@code curvefs} command. */

@@ -1,6 +1,6 @@
 /**
- * The curvefs command line, with one class per command. The logic behind the commands is in other
- * packages.
+ * The main class of the {@code curvefs} command, whose qualified name identifies running processes
+ * and must not change.
  */
 @NullMarked
 package io.curvefs.client.cli;

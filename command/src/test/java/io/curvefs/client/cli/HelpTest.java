@@ -2,6 +2,11 @@ package io.curvefs.client.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.cli.cluster.ClusterEnableAuthCommand;
+import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.cli.server.MetaServerCommand;
+import io.curvefs.cli.support.ManPage;
+import io.curvefs.cli.support.SubcommandRunner;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

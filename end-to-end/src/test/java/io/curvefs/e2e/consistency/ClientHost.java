@@ -1,8 +1,8 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.client.installation.LocalClusterCommands.line;
+import static io.curvefs.localcluster.LocalClusterCommands.line;
 
-import io.curvefs.e2e.testing.Shell;
+import io.curvefs.e2e.fixture.Shell;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

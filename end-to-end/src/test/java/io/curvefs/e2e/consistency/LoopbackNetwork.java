@@ -1,7 +1,7 @@
 package io.curvefs.e2e.consistency;
 
-import io.curvefs.client.installation.LocalClusterCommands;
-import io.curvefs.rpc.testing.FreePorts;
+import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;

@@ -4,8 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.stream.Collectors.joining;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.LocalClusterCommands;
-import io.curvefs.e2e.testing.Shell;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.localcluster.LocalClusterCommands;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.HashMap;

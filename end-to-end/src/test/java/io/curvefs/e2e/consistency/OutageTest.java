@@ -4,8 +4,8 @@ import static io.curvefs.e2e.consistency.Testbed.METASERVERS;
 import static io.curvefs.e2e.consistency.Testbed.STORE;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.e2e.testing.OnBuckets;
-import io.curvefs.e2e.testing.Shell;
+import io.curvefs.e2e.fixture.OnBuckets;
+import io.curvefs.e2e.fixture.Shell;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import io.curvefs.e2e.testing.Daemon;
+import io.curvefs.e2e.fixture.Daemon;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

@@ -1,14 +1,14 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.client.installation.LocalClusterCommands.line;
+import static io.curvefs.localcluster.LocalClusterCommands.line;
 import static java.util.stream.Collectors.joining;
 
-import io.curvefs.client.installation.DirectoryTrees;
-import io.curvefs.client.installation.LocalClusterCommands;
-import io.curvefs.e2e.testing.Checkout;
-import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.Shell;
-import io.curvefs.e2e.testing.Storage;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.localcluster.DirectoryTrees;
+import io.curvefs.localcluster.LocalClusterCommands;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

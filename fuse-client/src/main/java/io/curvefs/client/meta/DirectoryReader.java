@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;

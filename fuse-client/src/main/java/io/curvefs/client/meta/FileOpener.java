@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.client.lease.LeaseClock;
+import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;

@@ -1,17 +1,17 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.client.lease.HeldLeases;
-import io.curvefs.client.lease.LeaseClock;
+import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
-import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RpcErrors;
-import io.curvefs.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;

@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.HashSet;

@@ -5,7 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.Routing;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;
 import java.util.function.Consumer;
 import org.slf4j.Logger;

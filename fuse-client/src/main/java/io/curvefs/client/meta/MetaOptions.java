@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.access.TokenSource;
+import io.curvefs.runtime.auth.TokenSource;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 

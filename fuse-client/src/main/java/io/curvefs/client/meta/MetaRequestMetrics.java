@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.metrics.LatencyTimers;
+import io.curvefs.runtime.metrics.LatencyTimers;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;

@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import java.lang.ref.SoftReference;

@@ -1,16 +1,16 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.access.AccessToken;
-import io.curvefs.access.TokenSource.Keyring;
 import io.curvefs.error.StatusException;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.Session;
-import io.curvefs.rpc.ClientCredentials;
-import io.curvefs.rpc.ClusterIdTag;
-import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RpcClient;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.ClusterIdTag;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcClient;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;

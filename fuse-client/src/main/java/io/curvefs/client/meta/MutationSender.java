@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
@@ -14,11 +14,11 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ReclaimLocks;
 import io.curvefs.proto.RequestId;
-import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RpcErrors;
-import io.curvefs.rpc.RpcMethod;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.WallClock;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;

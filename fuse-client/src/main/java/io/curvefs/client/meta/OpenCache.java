@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import java.time.Duration;

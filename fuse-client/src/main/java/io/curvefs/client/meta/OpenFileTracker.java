@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;

@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
@@ -9,9 +9,9 @@ import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.proto.Target;
-import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;

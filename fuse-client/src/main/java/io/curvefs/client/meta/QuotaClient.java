@@ -11,7 +11,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Recount;
 import io.curvefs.proto.SetQuota;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;

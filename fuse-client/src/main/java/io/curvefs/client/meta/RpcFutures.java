@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 

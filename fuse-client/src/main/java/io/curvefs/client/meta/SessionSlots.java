@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.Deque;

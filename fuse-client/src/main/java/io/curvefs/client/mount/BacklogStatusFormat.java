@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.content.WriteBackUsage;
+import io.curvefs.client.file.WriteBackUsage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;

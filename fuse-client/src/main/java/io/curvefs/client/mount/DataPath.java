@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.WarmupTiers;
-import io.curvefs.client.content.FileIoProvider;
+import io.curvefs.client.file.FileIoProvider;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;

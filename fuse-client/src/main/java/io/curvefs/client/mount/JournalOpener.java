@@ -1,10 +1,12 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.queue.DaemonThreads;
-import io.curvefs.client.staging.Journal;
-import io.curvefs.client.staging.SegmentDirectory;
+import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

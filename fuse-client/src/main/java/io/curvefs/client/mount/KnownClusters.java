@@ -1,12 +1,13 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
-import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.RpcClient;
-import io.curvefs.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

@@ -1,12 +1,12 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.content.UploadBacklog;
+import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.vfs.ControlAttributes;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.id.InodeId;
-import io.curvefs.metrics.MeterValues;
+import io.curvefs.runtime.metrics.MeterValues;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;

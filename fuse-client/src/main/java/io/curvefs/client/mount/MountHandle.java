@@ -1,8 +1,8 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.libc.Errno;
-import io.curvefs.libc.LibC;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;

@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.util.ArrayList;
 import java.util.List;
 

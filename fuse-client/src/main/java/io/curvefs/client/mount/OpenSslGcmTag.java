@@ -2,7 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.cache.memcached.GcmTag;
 import io.curvefs.cache.memcached.JdkGcmTag;
-import io.curvefs.libc.LibCrypto;
+import io.curvefs.runtime.libc.LibCrypto;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;

@@ -1,16 +1,17 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.WarmupTiers;
-import io.curvefs.client.content.FileDataListener;
-import io.curvefs.client.content.FileIoProvider;
-import io.curvefs.client.content.WriteBuffer;
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.volume.RegisteredVolumeOpener;
+import io.curvefs.client.file.volume.VolumeIoProvider;
+import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.volume.RegisteredVolumeOpener;
-import io.curvefs.client.volume.VolumeIoProvider;
-import io.curvefs.client.volume.VolumeMeters;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.UnusableDeviceException;
-import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.InterruptedIOException;

@@ -2,10 +2,10 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.siblings.SiblingReadAhead;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;

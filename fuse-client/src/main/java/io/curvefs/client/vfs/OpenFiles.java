@@ -1,9 +1,9 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.content.FileIo;
-import io.curvefs.client.content.FileIoProvider;
-import io.curvefs.client.content.ReadStream;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.ReadStream;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;

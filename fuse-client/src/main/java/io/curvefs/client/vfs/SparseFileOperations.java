@@ -1,6 +1,6 @@
 package io.curvefs.client.vfs;
 
-import io.curvefs.client.content.FileIo;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;

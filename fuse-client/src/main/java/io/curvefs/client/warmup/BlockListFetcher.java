@@ -2,7 +2,7 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
-import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;

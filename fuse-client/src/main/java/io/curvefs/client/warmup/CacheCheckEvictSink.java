@@ -3,7 +3,7 @@ package io.curvefs.client.warmup;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.WarmupTiers;
-import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import java.io.IOException;
 import java.util.EnumMap;
 import java.util.EnumSet;

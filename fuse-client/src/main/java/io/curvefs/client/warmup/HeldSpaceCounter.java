@@ -4,7 +4,7 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.WarmupTiers;
 import io.curvefs.cache.WholeFileId;
-import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.file.object.FileBlockLister.FilePart;
 
 /**
  * Sums the held or pinned data of files in the disk cache, counting each file once. Not

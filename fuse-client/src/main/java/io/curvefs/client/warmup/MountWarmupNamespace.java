@@ -1,8 +1,8 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.data.FileBlockLister;
-import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.file.object.FileBlockLister;
+import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;

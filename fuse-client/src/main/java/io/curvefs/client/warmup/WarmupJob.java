@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.WarmupTiers;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.pace.ByteRateLimiter;
+import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.WarmupEntry.Kind;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.id.InodeId;

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.WarmupTiers;
-import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
 import io.curvefs.id.InodeId;
 import java.util.List;

@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;

@@ -16,7 +16,7 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Target;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

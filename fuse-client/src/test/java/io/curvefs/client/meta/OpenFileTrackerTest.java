@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.FutureTask;

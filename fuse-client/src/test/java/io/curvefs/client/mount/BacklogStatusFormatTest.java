@@ -2,7 +2,7 @@ package io.curvefs.client.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.content.WriteBackUsage;
+import io.curvefs.client.file.WriteBackUsage;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;

@@ -2,7 +2,8 @@ package io.curvefs.client.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.staging.Journal;
+import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.proto.FileSystem;
 import java.io.IOException;
 import java.nio.file.Path;

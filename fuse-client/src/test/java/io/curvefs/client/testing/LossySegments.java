@@ -1,6 +1,6 @@
 package io.curvefs.client.testing;
 
-import io.curvefs.client.staging.SegmentStore;
+import io.curvefs.client.file.writeback.journal.SegmentStore;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InterruptedIOException;

@@ -3,9 +3,9 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.writeback.journal.SegmentDirectory;
 import io.curvefs.client.meta.LockClaim;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.staging.SegmentDirectory;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;

@@ -30,7 +30,7 @@ import io.curvefs.proto.MutateRequest.KindCase;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -12,7 +12,7 @@ import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.NotLeaderException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

@@ -15,7 +15,7 @@ import io.curvefs.proto.BackupRows;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.Writer;

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.access.ClusterKey;
-import io.curvefs.access.GrantChecks;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.SessionId;
@@ -26,8 +24,10 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.proto.Volume;
-import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.space.VolumeUri;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

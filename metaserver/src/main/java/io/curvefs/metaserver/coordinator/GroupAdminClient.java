@@ -3,7 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.proto.SteerRequest;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.util.concurrent.CompletableFuture;
 
 /**

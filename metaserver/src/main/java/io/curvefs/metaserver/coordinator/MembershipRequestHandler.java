@@ -9,7 +9,7 @@ import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.LeaderClient;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 

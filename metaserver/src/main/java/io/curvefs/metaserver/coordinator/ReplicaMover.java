@@ -19,7 +19,7 @@ import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.proto.SteerRequest;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;

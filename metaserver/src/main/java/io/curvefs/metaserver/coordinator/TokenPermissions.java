@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.access.GrantChecks;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.proto.BalanceRequest;
@@ -8,6 +7,7 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.GrantChecks;
 import org.jspecify.annotations.Nullable;
 
 /** Decides which coordinator requests a non-admin token may make. Has no side effects. */

@@ -1,8 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.access.AccessToken;
-import io.curvefs.access.ClusterKey;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.SessionId;
@@ -15,7 +13,9 @@ import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.PutToken;
 import io.curvefs.proto.ServerBeatRequest;
-import io.curvefs.rpc.LeaderClient;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.rpc.LeaderClient;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;

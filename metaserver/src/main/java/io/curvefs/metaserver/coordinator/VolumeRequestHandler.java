@@ -18,7 +18,7 @@ import io.curvefs.proto.PutVolumes;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Volume;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;

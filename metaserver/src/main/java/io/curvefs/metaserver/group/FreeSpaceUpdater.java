@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.group;
 
 import io.curvefs.error.StatusException;
-import io.curvefs.metaserver.partition.BlockRanges;
-import io.curvefs.metaserver.partition.SpaceRows;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.BlockRanges;
+import io.curvefs.metaserver.state.SpaceRows;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BorrowBlocks;
@@ -16,7 +16,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReturnBorrowed;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.space.BlockRange;
 import java.util.ArrayList;
 import java.util.List;

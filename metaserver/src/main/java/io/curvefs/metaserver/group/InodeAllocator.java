@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.group;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Partition;
 import java.util.concurrent.ConcurrentHashMap;

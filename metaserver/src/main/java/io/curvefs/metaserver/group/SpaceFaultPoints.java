@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.group;
 
-import io.curvefs.fault.FaultPoint;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.fault.FaultPoint;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 

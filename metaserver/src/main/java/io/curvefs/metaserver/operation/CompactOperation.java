@@ -3,7 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;

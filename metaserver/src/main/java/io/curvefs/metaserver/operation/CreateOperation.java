@@ -3,7 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.InodeVersions;
+import io.curvefs.metaserver.state.InodeVersions;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.Effect;

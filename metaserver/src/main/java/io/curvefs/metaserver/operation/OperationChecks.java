@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.PendingTruncations;
+import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.PendingTruncations;
+import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.PunchHole;

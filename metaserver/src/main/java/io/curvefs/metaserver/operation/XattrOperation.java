@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetXattr;

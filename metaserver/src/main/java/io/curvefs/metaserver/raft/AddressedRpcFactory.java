@@ -18,7 +18,7 @@ import com.alipay.sofa.jraft.rpc.impl.BoltRpcClient;
 import com.alipay.sofa.jraft.rpc.impl.BoltRpcServer;
 import com.alipay.sofa.jraft.util.Endpoint;
 import com.alipay.sofa.jraft.util.SPI;
-import io.curvefs.rpc.RaftPeerAuthenticator;
+import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import io.netty.channel.ChannelHandler;
 import java.util.List;
 import java.util.function.Supplier;

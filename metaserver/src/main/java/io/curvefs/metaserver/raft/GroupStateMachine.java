@@ -20,7 +20,7 @@ import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreFailedException;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

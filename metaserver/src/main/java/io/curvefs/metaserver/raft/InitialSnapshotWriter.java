@@ -8,7 +8,7 @@ import com.alipay.sofa.jraft.storage.io.ProtoBufFile;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
 import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

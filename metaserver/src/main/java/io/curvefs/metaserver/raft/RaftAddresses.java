@@ -2,7 +2,7 @@ package io.curvefs.metaserver.raft;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.util.Endpoint;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;

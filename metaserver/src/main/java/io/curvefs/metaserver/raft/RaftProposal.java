@@ -6,7 +6,7 @@ import com.alipay.sofa.jraft.error.RaftError;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.NotLeaderException;
 import java.util.concurrent.CompletableFuture;
 
 /**

@@ -1,16 +1,16 @@
 package io.curvefs.metaserver.server;
 
 import io.curvefs.metaserver.coordinator.BucketAccess;
-import io.curvefs.metaserver.reclaim.ObjectStoreProvider;
+import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.aws.AddressingStyleDetector;
-import io.curvefs.objectstore.aws.S3Limits;
-import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;

@@ -7,7 +7,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.proto.ReleaseBlockGroups;
-import io.curvefs.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.LeaderClient;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

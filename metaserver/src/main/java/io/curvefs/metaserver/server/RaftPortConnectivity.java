@@ -1,8 +1,9 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;

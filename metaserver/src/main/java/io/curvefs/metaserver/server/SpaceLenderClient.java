@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.server;
 
 import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.membership.ClusterMap;
 import io.curvefs.metaserver.supply.LenderClient;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.AskLoan;
@@ -10,8 +11,8 @@ import io.curvefs.proto.Loan;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RenewLoans;
-import io.curvefs.rpc.Deadline;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.WallClock;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;

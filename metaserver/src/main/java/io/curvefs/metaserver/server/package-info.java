@@ -1,4 +1,4 @@
-/** The wiring, identity and command of one metaserver process. */
+/** Wires the components of one metaserver process together and dispatches its requests. */
 @NullMarked
 package io.curvefs.metaserver.server;
 

@@ -5,15 +5,15 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.partition.ReplyCache;
+import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RequestId;
-import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RpcErrors;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.CompletableFuture;
 
 /**

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.ProtobufFieldReader;
 import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.state.ProtobufFieldReader;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.Inode;

@@ -4,10 +4,10 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.partition.ReplyCache;
+import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.space;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.metaserver.partition.SpaceRows;
+import io.curvefs.metaserver.state.SpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -9,10 +9,10 @@ import io.curvefs.space.BlockGroupId;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
-import io.curvefs.space.bitmap.Bitmap;
-import io.curvefs.space.group.BlockGroupOccupancy;
-import io.curvefs.space.group.SpaceAllocator;
-import io.curvefs.space.group.SpaceRequest;
+import io.curvefs.space.allocator.Bitmap;
+import io.curvefs.space.allocator.BlockGroupOccupancy;
+import io.curvefs.space.allocator.SpaceAllocator;
+import io.curvefs.space.allocator.SpaceRequest;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;

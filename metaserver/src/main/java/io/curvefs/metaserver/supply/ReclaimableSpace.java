@@ -1,12 +1,12 @@
 package io.curvefs.metaserver.supply;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.NamespaceRows;
-import io.curvefs.metaserver.partition.SpaceRows;
-import io.curvefs.metaserver.partition.TrashRows;
-import io.curvefs.metaserver.partition.VolumeFileSearch;
 import io.curvefs.metaserver.session.OpenFileTable;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;

@@ -10,7 +10,7 @@ import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HoldBlockGroups;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.space.VolumeLayout;
 import java.time.Duration;
 import java.util.List;

@@ -2,10 +2,10 @@ package io.curvefs.metaserver.supply;
 
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.partition.BlockRanges;
-import io.curvefs.metaserver.partition.SpaceRows;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.BlockRanges;
+import io.curvefs.metaserver.state.SpaceRows;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockGroup;

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.transaction;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.rpc.Deadline;
+import io.curvefs.runtime.rpc.Deadline;
 import java.util.concurrent.CompletableFuture;
 
 /**

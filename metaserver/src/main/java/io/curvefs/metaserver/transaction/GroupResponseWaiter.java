@@ -2,8 +2,8 @@ package io.curvefs.metaserver.transaction;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
-import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 

@@ -13,7 +13,7 @@ import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.HostPort;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.nio.file.Path;

@@ -7,7 +7,7 @@ import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -18,7 +18,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TransactionId;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

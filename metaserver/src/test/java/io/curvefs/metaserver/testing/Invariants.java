@@ -3,10 +3,10 @@ package io.curvefs.metaserver.testing;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.NamespaceRows;
-import io.curvefs.metaserver.partition.SpaceAudit;
-import io.curvefs.metaserver.partition.SpaceRows;
-import io.curvefs.metaserver.partition.TrashRows;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.SpaceAudit;
+import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.TrashRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockExtent;

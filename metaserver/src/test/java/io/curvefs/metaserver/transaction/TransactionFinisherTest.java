@@ -12,7 +12,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateReply.TransactionStatus;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.TransactionId;
-import io.curvefs.time.WallClock;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;

@@ -5,7 +5,7 @@ import io.curvefs.client.accesslog.AccessRecord;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.NativeCallback;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.InstantSource;

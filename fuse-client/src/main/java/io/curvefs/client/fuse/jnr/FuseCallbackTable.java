@@ -1,6 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.EnumMap;

@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.libc.LibC;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 
 /**

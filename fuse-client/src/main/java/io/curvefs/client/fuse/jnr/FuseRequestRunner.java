@@ -9,7 +9,7 @@ import io.curvefs.client.vfs.PathResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 
 /**

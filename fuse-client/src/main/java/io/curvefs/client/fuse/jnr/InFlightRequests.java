@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;

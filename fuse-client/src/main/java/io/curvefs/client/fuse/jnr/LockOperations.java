@@ -2,9 +2,9 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.vfs.FileLocks;
-import io.curvefs.libc.NativeMemory;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.util.List;
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 
 /**
  * Supports FUSE opcodes and flags that libfuse 2.9 does not know. A newer opcode is rewritten to an

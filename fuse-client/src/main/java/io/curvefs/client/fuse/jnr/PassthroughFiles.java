@@ -2,9 +2,9 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.LocalFileCopy;
-import io.curvefs.libc.Errno;
-import io.curvefs.libc.LibC;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.ConcurrentHashMap;

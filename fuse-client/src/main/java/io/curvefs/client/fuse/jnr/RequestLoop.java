@@ -1,6 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 
 /**
  * Receives requests from the kernel and dispatches them through libfuse. Replaces libfuse's session

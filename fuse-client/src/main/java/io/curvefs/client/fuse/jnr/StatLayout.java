@@ -1,10 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
 import jnr.ffi.Platform;
 import jnr.ffi.Runtime;

@@ -2,7 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;

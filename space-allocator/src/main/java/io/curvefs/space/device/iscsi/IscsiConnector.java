@@ -1,6 +1,6 @@
 package io.curvefs.space.device.iscsi;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;

@@ -1,6 +1,6 @@
 package io.curvefs.space.device.iscsi;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.DeviceCommand;
 import io.curvefs.space.device.remote.DeviceTransport;

@@ -1,9 +1,9 @@
 package io.curvefs.space.device.local;
 
-import io.curvefs.libc.Errno;
-import io.curvefs.libc.LibC;
-import io.curvefs.libc.NativeMemory;
-import io.curvefs.libc.SystemCall;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
+import io.curvefs.runtime.libc.SystemCall;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 

@@ -1,6 +1,6 @@
 package io.curvefs.space.device.local;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceTimeoutException;
 import java.lang.ref.Reference;

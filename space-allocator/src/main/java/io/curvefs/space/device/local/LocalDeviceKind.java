@@ -1,8 +1,8 @@
 package io.curvefs.space.device.local;
 
-import io.curvefs.libc.Errno;
-import io.curvefs.libc.LibC;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

@@ -1,6 +1,6 @@
 package io.curvefs.space.device.nbd;
 
-import io.curvefs.libc.LibC;
+import io.curvefs.runtime.libc.LibC;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;

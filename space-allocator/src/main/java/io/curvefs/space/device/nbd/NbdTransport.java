@@ -1,7 +1,7 @@
 package io.curvefs.space.device.nbd;
 
-import io.curvefs.libc.Errno;
-import io.curvefs.libc.LibC;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.DeviceCommand;
 import io.curvefs.space.device.remote.DeviceTransport;

@@ -1,6 +1,6 @@
 package io.curvefs.space.device.remote;
 
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.ReadableDevice;
 import java.io.IOException;

@@ -1,7 +1,7 @@
 package io.curvefs.space.device.remote;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.flow.ExponentialBackoff;
+import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.DeviceVerifier;

@@ -1,7 +1,7 @@
 package io.curvefs.space.device.remote;
 
-import io.curvefs.flow.ExponentialBackoff;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;

@@ -3,7 +3,7 @@ package io.curvefs.space.device.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.libc.LibC;
+import io.curvefs.runtime.libc.LibC;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;

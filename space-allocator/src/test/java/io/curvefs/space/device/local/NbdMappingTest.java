@@ -9,7 +9,7 @@ import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
 import io.curvefs.space.device.testing.SparseFile;
-import io.curvefs.space.volume.QuarantinePeriod;
+import io.curvefs.space.format.QuarantinePeriod;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

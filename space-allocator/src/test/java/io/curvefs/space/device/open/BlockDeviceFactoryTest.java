@@ -3,7 +3,7 @@ package io.curvefs.space.device.open;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.rpc.testing.FreePorts;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.iscsi.IscsiAddress;

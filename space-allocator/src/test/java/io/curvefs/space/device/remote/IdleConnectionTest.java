@@ -2,8 +2,8 @@ package io.curvefs.space.device.remote;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.libc.LibC;
-import io.curvefs.libc.NativeMemory;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import java.io.IOException;

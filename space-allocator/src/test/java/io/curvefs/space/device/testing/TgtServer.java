@@ -1,6 +1,6 @@
 package io.curvefs.space.device.testing;
 
-import io.curvefs.rpc.testing.FreePorts;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

@@ -1,0 +1,22 @@
+package io.curvefs.bench.crash;
+
+import java.io.IOException;
+
+/** A failed system call and its errno. */
+final class SystemCallException extends IOException {
+  private static final long serialVersionUID = 1;
+
+  static final int NO_SPACE = 28;
+  static final int NOT_SUPPORTED = 95;
+
+  private final int errno;
+
+  SystemCallException(String call, int errno) {
+    super(call + " failed with errno " + errno);
+    this.errno = errno;
+  }
+
+  int errno() {
+    return errno;
+  }
+}

@@ -1,0 +1,98 @@
+package io.curvefs.cli.backup;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.cli.terminal.TerminalDetector;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.metaserver.backup.BackupWriter;
+import io.curvefs.proto.BackupHeader;
+import java.io.BufferedOutputStream;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Path;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Backs up the cluster's metadata while the metaservers are running. */
+@Command(
+    name = "backup",
+    description = {
+      "Back up the metadata of all file systems. The backup is a consistent snapshot;"
+          + " mounts keep working.",
+      "FILE is replaced only when the new backup is complete. It contains bucket"
+          + " credentials, so only its owner can read it.",
+      "File data is not included: it stays in the buckets and on the volumes. Use"
+          + " 'curvefs restore' to restore the metadata.",
+      "Prints nothing on success if standard output is not a terminal."
+    })
+public final class BackupCommand extends AdminCommand {
+  private static final int BUFFER_BYTES = 1 << 20;
+
+  @Parameters(
+      index = "0",
+      paramLabel = "FILE",
+      description = "Backup file. Keep it on a disk that the metaservers do not use.")
+  private Path file;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  /** Summary of a written backup. */
+  private record BackupSummary(BackupHeader header, long rows, long bytes, long heldMillis) {}
+
+  @Override
+  public Integer call() throws IOException {
+    try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
+      BackupSummary saved;
+      try (AdminClient client = connect();
+          ClusterSnapshot cut = ClusterSnapshot.take(client)) {
+        saved = write(cut, whole.partial());
+      }
+      whole.publish();
+      printSummary(whole.target(), saved);
+      return 0;
+    }
+  }
+
+  private static BackupSummary write(ClusterSnapshot cut, Path partial) throws IOException {
+    try (FileOutputStream out = new FileOutputStream(partial.toFile());
+        OutputStream buffered = new BufferedOutputStream(out, BUFFER_BYTES);
+        TerminalProgressBar bar = TerminalProgressBar.ofSteps("backup", cut.estimatedRows())) {
+      BackupWriter writer = new BackupWriter(buffered, cut.header());
+      cut.read(
+          (group, rows) -> {
+            writer.add(group, rows);
+
+            bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
+          });
+      writer.end();
+      return new BackupSummary(
+          cut.header(), writer.rows(), writer.bytes(), cut.writePause().toMillis());
+    }
+  }
+
+  private void printSummary(Path target, BackupSummary saved) {
+    String cluster = saved.header.getClusterUuid();
+    if (json) {
+      JsonObject described = new JsonObject();
+      described.put("file", target.toString());
+      described.put("bytes", saved.bytes);
+      described.put("rows", saved.rows);
+      described.put("cluster", cluster);
+      described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
+      described.put("held_millis", saved.heldMillis);
+      JsonOutput.print(described);
+    } else if (TerminalDetector.isStdoutTerminal()) {
+      System.out.printf(
+          "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
+              + " for %d ms%n",
+          target, cluster, saved.rows, ByteSize.text((double) saved.bytes), saved.heldMillis);
+    }
+  }
+}

@@ -1,0 +1,218 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupShare;
+import io.curvefs.client.warmup.WarmupTarget;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Starts a warmup job and shows its progress. */
+@Command(
+    name = "add",
+    description = {
+      "Prefetch files and directory trees. Each file is reported as cached, failed or"
+          + " skipped, with a reason.",
+      "Exits with 0 if all files were cached or skipped for a harmless reason."
+    },
+    footerHeading = "%nLists:%n",
+    footer = {
+      "  One path per line, absolute or relative to the current directory. With"
+          + " --null, each path ends",
+      "  with a NUL, so names can contain newlines. Paths that are outside any mount"
+          + " or do not exist are",
+      "  reported as failed. Up to 4 symbolic links per path are followed, within the"
+          + " mount. Pipes,",
+      "  sockets and devices are skipped. Use a list for names that are not valid in"
+          + " the current locale."
+    })
+final class WarmupAddCommand implements Callable<Integer> {
+  @Parameters(paramLabel = "PATH", arity = "0..*", description = "Files or directories in a mount.")
+  private List<String> paths = new ArrayList<>();
+
+  @Option(
+      names = "--filelist",
+      paramLabel = "FILE",
+      description = "Prefetch the paths listed in FILE; '-' is standard input.")
+  private @Nullable String fileList;
+
+  @Option(
+      names = "--storage",
+      paramLabel = "WHERE",
+      description =
+          "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
+  private @Nullable WarmupTarget storage;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      description =
+          "Number of download threads (1 to 1024); the mount uses as many as the link needs. Default: ${DEFAULT-VALUE}")
+  private int threads = WarmupJobRequest.THREADS_DEFAULT;
+
+  @Option(
+      names = "--bandwidth",
+      paramLabel = "SIZE",
+      description = "Bandwidth limit in bytes per second, such as 100M. Default: no limit")
+  private @Nullable String bandwidth;
+
+  @Option(
+      names = "--pin",
+      description =
+          "Keep the blocks cached until 'curvefs warmup evict' or 'curvefs warmup unpin'.")
+  private boolean pin;
+
+  @Option(
+      names = {"-d", "--detached"},
+      description = "Print the job number and return; the job continues in the background.")
+  private boolean detached;
+
+  @Option(names = "--force", description = "Start even if the data does not fit in the cache.")
+  private boolean force;
+
+  @Mixin private FailedListOptions failed;
+
+  @Option(
+      names = "--distribute",
+      paramLabel = "I/N",
+      description = "Prefetch share I of N: each of N hosts loads its own share into memcached.")
+  private @Nullable String distribute;
+
+  @Option(
+      names = "--order",
+      paramLabel = "FILE",
+      description = {
+        "A list of files in the order in which this mount will read them, for datasets"
+            + " larger than the cache. The job prefetches ahead of the reader and evicts files"
+            + " after they are read. The reader fetches failed files itself. The job ends"
+            + " after three hours without a read."
+      })
+  private @Nullable String order;
+
+  @Option(
+      names = "--window",
+      paramLabel = "SIZE",
+      description = "With --order, the maximum number of bytes prefetched but not yet read.")
+  private @Nullable String window;
+
+  @Option(names = "--json", description = "Print JSON at the end.")
+  private boolean json;
+
+  private RereadableList openList(String list) throws IOException {
+    return failed.separator() == '\n' ? RereadableList.ofLines(list) : RereadableList.open(list);
+  }
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    String list = list();
+    WarmupShare share = distribute == null ? WarmupShare.ALL : WarmupShare.parse(distribute);
+    WarmupTarget usual = distribute == null ? WarmupTarget.DISK : WarmupTarget.MEMCACHED;
+    long windowBytes = windowBytes();
+    WarmupHandle warmups;
+    int id;
+    try (RereadableList given = list == null ? null : openList(list)) {
+      if (given != null && given.isEmpty() && paths.isEmpty()) {
+        System.err.println("curvefs: the list is empty: nothing to warm");
+        return 0;
+      }
+      MountHandle mount =
+          WarmupPathTranslator.mountOf(
+              paths, given == null ? null : given.newStream(), failed.separator());
+      warmups = new WarmupHandle(mount);
+      WarmupHandle.JobSubmission request =
+          warmups.request(
+              new WarmupJobRequest(
+                  WarmupJobKind.ADD,
+                  paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
+                  storage == null ? usual : storage,
+                  threads,
+                  bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
+                  pin,
+                  force,
+                  share,
+                  windowBytes));
+      WarmupPathTranslator translate = new WarmupPathTranslator(mount.root());
+      translate.addArguments(paths, request);
+      if (given != null) {
+        translate.addList(given.newStream(), failed.separator(), request);
+      }
+      id = request.begin();
+    }
+    return detached ? printJobId(warmups, id) : watch(warmups, id);
+  }
+
+  private @Nullable String list() {
+    if ((order == null) != (window == null)) {
+      throw new IllegalArgumentException("options --order and --window must be used together");
+    }
+    if (order != null && (fileList != null || !paths.isEmpty())) {
+      throw new IllegalArgumentException(
+          "option --order already lists the files: pass no other paths or lists");
+    }
+    if (detached && failed.isRequested()) {
+      throw new IllegalArgumentException(
+          "option --failed-to needs to wait for the job: use 'curvefs warmup status JOB"
+              + " --failed-to'");
+    }
+    return order == null ? fileList : order;
+  }
+
+  private long windowBytes() {
+    if (window == null) {
+      return 0;
+    }
+    long bytes = ByteSize.parse("--window", window);
+    if (bytes == 0) {
+      throw new IllegalArgumentException("option --window must be above 0");
+    }
+    return bytes;
+  }
+
+  private int printJobId(WarmupHandle warmups, int id) {
+    if (json) {
+      JsonOutput.print(Map.of("mount", FileNameCodec.of(warmups.mount().root()), "id", id));
+    } else {
+      System.out.println(id);
+    }
+    return 0;
+  }
+
+  private int watch(WarmupHandle warmups, int id) throws IOException, InterruptedException {
+    String call = " " + id + " --mount " + FileNameCodec.of(warmups.mount().root());
+    Thread leaving =
+        new Thread(
+            () ->
+                System.err.println(
+                    ("\ncurvefs: the job continues in the background: use 'curvefs warmup status%s"
+                            + " --watch' or 'curvefs warmup cancel%s'")
+                        .formatted(call, call)));
+    Runtime.getRuntime().addShutdownHook(leaving);
+    WarmupJobStatus job;
+    try {
+      job = WarmupProgress.await(warmups, id, json);
+    } finally {
+      Runtime.getRuntime().removeShutdownHook(leaving);
+    }
+    failed.write(warmups, job);
+    if (json) {
+      JsonOutput.print(WarmupReport.json(warmups, job));
+    } else {
+      WarmupReport.printResult(warmups, job);
+    }
+    return WarmupReport.exitStatus(job);
+  }
+}

@@ -1,0 +1,88 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.warmup.TierCount;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Counts how many of the given files and bytes are cached. */
+@Command(
+    name = "check",
+    description = {
+      "Count how many of the files and bytes are in each cache tier.",
+      "Exits with 1 if some files could not be checked or a tier does not respond."
+    })
+final class WarmupCheckCommand implements Callable<Integer> {
+  private static final double PERCENT = 100;
+
+  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
+  private List<String> paths = new ArrayList<>();
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    WarmupCommand.MountJob done =
+        BlockingWarmupJob.run(paths, WarmupJobKind.CHECK, WarmupTarget.BOTH);
+    WarmupJobStatus job = done.job();
+    if (json) {
+      JsonOutput.print(values(job));
+    } else {
+      System.out.printf(
+          "%d files, %s%n", job.filesCached(), ByteSize.text((double) job.bytesDone()));
+      for (TierCount count : job.tiers()) {
+        System.out.printf(
+            "  %-9s %d files, %s, %.1f %%%n",
+            count.tier().name().toLowerCase(Locale.ROOT),
+            count.files(),
+            ByteSize.text((double) count.bytes()),
+            percent(job, count));
+        if (!count.problem().isEmpty()) {
+          System.err.println("curvefs: the counts are incomplete: " + count.problem());
+        }
+      }
+      if (job.filesFailed() > 0) {
+        WarmupReport.printResult(done.mount(), job);
+      }
+    }
+    boolean isKnown = job.tiers().stream().allMatch(count -> count.problem().isEmpty());
+    return isKnown ? WarmupReport.exitStatus(job) : 1;
+  }
+
+  private static double percent(WarmupJobStatus job, TierCount count) {
+    return job.bytesDone() > 0
+        ? PERCENT * count.bytes() / job.bytesDone()
+        : PERCENT * count.files() / Math.max(1, job.filesCached());
+  }
+
+  private static JsonObject values(WarmupJobStatus job) {
+    JsonObject tiers = new JsonObject();
+    for (TierCount count : job.tiers()) {
+      tiers.put(
+          count.tier().name().toLowerCase(Locale.ROOT),
+          new JsonObject()
+              .with("files", count.files())
+              .with("bytes", count.bytes())
+              .with("percent", percent(job, count))
+              .withIf(!count.problem().isEmpty(), "problem", count.problem()));
+    }
+    return new JsonObject()
+        .with("files", job.filesCached())
+        .with("bytes", job.bytesDone())
+        .with("failed", job.filesFailed())
+        .with("skipped", job.filesSkipped())
+        .with("tiers", tiers);
+  }
+}

@@ -1,0 +1,108 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+
+/** Parent of the commands that prefetch files into the caches. */
+@Command(
+    name = "warmup",
+    description = {
+      "Prefetch files into the cache. The target is this host's disk cache, the shared"
+          + " memcached servers, or both.",
+      "Jobs run in the mount process: they continue after this command exits, and"
+          + " resume after a remount or a crash. Users other than root need write permission"
+          + " on the mount's root directory."
+    },
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {
+      WarmupAddCommand.class,
+      WarmupListCommand.class,
+      WarmupStatusCommand.class,
+      WarmupCancelCommand.class,
+      WarmupCheckCommand.class,
+      WarmupEvictCommand.class,
+      WarmupUnpinCommand.class
+    })
+public final class WarmupCommand {
+  private WarmupCommand() {}
+
+  /** A job and the mount it belongs to. */
+  record MountJob(WarmupHandle mount, WarmupJobStatus job) {}
+
+  /**
+   * Finds a job by its number.
+   *
+   * @param directory any path in the job's mount; null searches all mounts on this host
+   */
+  static MountJob find(int id, @Nullable Path directory) throws IOException {
+    List<MountJob> found = new ArrayList<>();
+    boolean isComplete = true;
+    if (directory != null) {
+      WarmupHandle handle = new WarmupHandle(MountHandle.containing(directory.toAbsolutePath()));
+      handle.job(id).ifPresent(job -> found.add(new MountJob(handle, job)));
+    } else {
+      List<MountHandle> mounts = MountHandle.all();
+      Map<WarmupHandle, Optional<WarmupJobStatus>> answers =
+          queryAll(mounts, handle -> handle.job(id));
+      answers.forEach(
+          (handle, job) -> job.ifPresent(there -> found.add(new MountJob(handle, there))));
+      isComplete = answers.size() == mounts.size();
+    }
+    if (found.isEmpty() && !isComplete) {
+      throw new IOException("no responding mount has a warmup job " + id + ": try again later");
+    }
+    if (found.isEmpty()) {
+      throw new IOException("there is no warmup job " + id + ": 'curvefs warmup list' lists them");
+    }
+    if (found.size() > 1) {
+      throw new IOException(
+          "several mounts have a warmup job "
+              + id
+              + ": pass --mount DIR, such as "
+              + found.get(0).mount.mount().root());
+    }
+    return found.get(0);
+  }
+
+  /** A query to one mount. */
+  @FunctionalInterface
+  interface MountQuery<T> {
+    T query(WarmupHandle mount) throws IOException;
+  }
+
+  /**
+   * Queries all mounts in parallel, and skips any that does not respond within seconds.
+   *
+   * @return the responses in the order of the mounts; failures are printed to standard error
+   */
+  static <T> Map<WarmupHandle, T> queryAll(List<MountHandle> mounts, MountQuery<T> question) {
+    Map<WarmupHandle, CompletableFuture<T>> asked = new LinkedHashMap<>();
+    for (MountHandle mount : mounts) {
+      WarmupHandle handle = new WarmupHandle(mount);
+      asked.put(handle, DaemonThreads.start("warmup-ask", () -> question.query(handle)));
+    }
+    Map<WarmupHandle, T> answers = new LinkedHashMap<>();
+    asked.forEach(
+        (handle, answer) -> {
+          String name = "the mount at " + handle.mount().root();
+          try {
+            answers.put(handle, DaemonThreads.await(name, answer, DaemonThreads.RESPONSE_TIMEOUT));
+          } catch (IOException e) {
+            System.err.println("curvefs: " + e.getMessage());
+          }
+        });
+    return answers;
+  }
+}

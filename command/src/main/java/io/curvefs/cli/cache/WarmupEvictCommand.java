@@ -1,0 +1,53 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.warmup.TierCount;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Evicts files from the caches. */
+@Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
+final class WarmupEvictCommand implements Callable<Integer> {
+  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
+  private List<String> paths = new ArrayList<>();
+
+  @Option(
+      names = "--storage",
+      paramLabel = "WHERE",
+      description = "Cache to evict from: disk, memcached or both. Default: ${DEFAULT-VALUE}")
+  private WarmupTarget storage = WarmupTarget.DISK;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    WarmupCommand.MountJob done = BlockingWarmupJob.run(paths, WarmupJobKind.EVICT, storage);
+    WarmupJobStatus job = done.job();
+    if (json) {
+      JsonOutput.print(WarmupReport.json(done.mount(), job));
+      return WarmupReport.exitStatus(job);
+    }
+    for (TierCount count : job.tiers()) {
+      System.out.printf(
+          "%s: %d files, %s evicted%n",
+          count.tier().name().toLowerCase(Locale.ROOT),
+          count.files(),
+          ByteSize.text((double) count.bytes()));
+    }
+    if (job.filesFailed() > 0) {
+      WarmupReport.printResult(done.mount(), job);
+    }
+    return WarmupReport.exitStatus(job);
+  }
+}

@@ -1,0 +1,67 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Shows the status of one warmup job. */
+@Command(
+    name = "status",
+    description = {
+      "Show a job's progress and its failed files.",
+      "Exits with 0 if the job is running, or if all its files were cached or skipped"
+          + " for a harmless reason."
+    })
+final class WarmupStatusCommand implements Callable<Integer> {
+  @Parameters(
+      index = "0",
+      paramLabel = "JOB",
+      description = "Job number; see 'curvefs warmup list'.")
+  private int id;
+
+  @Option(names = "--mount", paramLabel = "DIR", description = "Any path in the job's mount.")
+  private @Nullable Path directory;
+
+  @Option(names = "--watch", description = "Wait until the job has finished.")
+  private boolean watch;
+
+  @Option(names = "--skipped", description = "List the skipped files, with reasons.")
+  private boolean skipped;
+
+  @Mixin private FailedListOptions failed;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    WarmupCommand.MountJob found = WarmupCommand.find(id, directory);
+    WarmupHandle mount = found.mount();
+    WarmupJobStatus job = watch ? WarmupProgress.await(mount, id, json) : found.job();
+    failed.write(mount, job);
+    if (json) {
+      JsonOutput.print(WarmupReport.json(mount, job));
+    } else if (job.state().isEnd()) {
+      WarmupReport.printResult(mount, job);
+    } else {
+      System.out.println(WarmupReport.line(job));
+      System.out.println(WarmupReport.rate(job));
+      if (!job.message().isEmpty()) {
+        System.out.println(TerminalEscaper.escape(job.message()));
+      }
+    }
+    if (skipped && !json) {
+      WarmupReport.printSkipped(mount, job);
+    }
+    return job.state().isEnd() ? WarmupReport.exitStatus(job) : 0;
+  }
+}

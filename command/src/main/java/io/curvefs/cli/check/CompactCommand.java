@@ -1,0 +1,157 @@
+package io.curvefs.cli.check;
+
+import io.curvefs.cli.inspect.InodeWithPaths;
+import io.curvefs.cli.inspect.PathCommand;
+import io.curvefs.cli.inspect.SessionlessFileSystemReader;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.quota.QuotaAdminCommand;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.objectstore.ObjectStore;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Rewrites fragmented files as fewer objects. */
+@Command(
+    name = "compact",
+    description = {
+      "Rewrite fragmented files in a bucket as fewer objects. Files become fragmented"
+          + " by small writes and partial overwrites.",
+      "The files may be in use; their data passes through this host. Exits with 1 if a"
+          + " required object is missing or corrupt."
+    })
+public final class CompactCommand extends PathCommand {
+  @Parameters(
+      index = "1",
+      arity = "0..1",
+      paramLabel = "PATH",
+      description = "A file or directory within the file system. Default: /")
+  private @Nullable String path;
+
+  @Option(names = "--dry-run", description = "Show what would be rewritten; change nothing.")
+  private boolean dryRun;
+
+  @Option(
+      names = "--clones",
+      description =
+          "Also rewrite data that may be shared with clones; each file then uses its own space.")
+  private boolean clones;
+
+  @Override
+  public Integer call() throws IOException {
+    if (path == null) {
+      detectMount(true);
+    }
+    TreeCompaction work;
+    Map<Long, InodeWithPaths> failed = new HashMap<>();
+    try (AdminClient client = connect();
+        ProgressLine bars = new ProgressLine()) {
+      SessionlessFileSystemReader reader = new SessionlessFileSystemReader(client, fileSystem());
+      UncachedMetadataReader reads = new UncachedMetadataReader(reader);
+      try (ObjectStore store =
+              reader.openBucket(
+                  "use 'curvefs volume defrag " + fileSystem() + "' to defragment its files");
+          MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
+        reader.requireWriteAccess(meta);
+        work =
+            new TreeCompaction(
+                reads,
+                store,
+                meta == null ? null : QuotaAdminCommand.namespace(meta),
+                clones,
+                bars::showTask);
+        work.run(find(reads, path));
+      }
+      List<Long> ids =
+          work.failures().stream().map(each -> each.file().value()).distinct().toList();
+      InodeWithPaths.all(reads, ids, bars::showTask).forEach(file -> failed.put(file.id(), file));
+    }
+    if (json) {
+      JsonOutput.print(toJson(work, failed));
+    } else {
+      print(work, failed);
+    }
+    return work.chunks(TreeCompaction.ChunkOutcome.FAILED) == 0 ? 0 : 1;
+  }
+
+  private JsonObject toJson(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
+    JsonObject described =
+        new JsonObject()
+            .with("file_system", fileSystem())
+            .with("path", displayPath(path))
+            .with("dry_run", dryRun)
+            .with("files", work.files());
+    for (TreeCompaction.ChunkOutcome result : TreeCompaction.ChunkOutcome.values()) {
+      described.put(result.name().toLowerCase(Locale.ROOT) + "_chunks", work.chunks(result));
+    }
+    List<JsonObject> failures = new ArrayList<>();
+    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+      InodeWithPaths file = failed.get(failure.file().value());
+      if (file != null) {
+        failures.add(
+            file.toJson().with("offset_bytes", failure.offset()).with("reason", failure.reason()));
+      }
+    }
+    return described
+        .with("copied_bytes", work.copiedBytes())
+        .with("before_objects", work.before().objects())
+        .with("before_bytes", work.before().bytes())
+        .with("after_objects", work.after().objects())
+        .with("after_bytes", work.after().bytes())
+        .with("failures", failures);
+  }
+
+  private void print(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
+    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+      InodeWithPaths file = failed.get(failure.file().value());
+      if (file != null) {
+        System.out.printf("%s, at offset %d: %s%n", file, failure.offset(), failure.reason());
+      }
+    }
+    long rewritten = work.chunks(TreeCompaction.ChunkOutcome.REWRITTEN);
+    if (rewritten == 0) {
+      System.out.printf(
+          "scanned %d files: nothing %s rewritten%n", work.files(), dryRun ? "would be" : "was");
+    } else {
+      System.out.printf(
+          "scanned %d files: %d chunks %s rewritten by copying %s; %d objects of %s %s %d"
+              + " of %s%n",
+          work.files(),
+          rewritten,
+          dryRun ? "would be" : "were",
+          ByteSize.text((double) work.copiedBytes()),
+          work.before().objects(),
+          ByteSize.text((double) work.before().bytes()),
+          dryRun ? "would become" : "became",
+          work.after().objects(),
+          ByteSize.text((double) work.after().bytes()));
+    }
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.SHARED),
+        "may share objects with clones: --clones rewrites them too");
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.CHANGED),
+        "changed during compaction: run the command again for those");
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.FAILED),
+        "cannot be read: 'curvefs fsck " + fileSystem() + " --read' lists all damaged objects");
+  }
+
+  private static void printChunkCount(long chunks, String why) {
+    if (chunks > 0) {
+      System.out.println(chunks + " chunks " + why);
+    }
+  }
+}

@@ -1,0 +1,74 @@
+package io.curvefs.cli.check;
+
+import io.curvefs.cli.inspect.SessionlessFileSystemReader;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.JsonOutput;
+import java.io.IOException;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/**
+ * Verifies that every object referenced by a file is in the bucket, or that every volume block has
+ * at most one owner.
+ */
+@Command(
+    name = "fsck",
+    description = {
+      "Check a file system for missing data and allocation errors. In a bucket, every"
+          + " object that a file references must exist with the right length.",
+      "On volumes, every allocated block must belong to exactly one file, reservation"
+          + " or quarantine, and every block of a file must be allocated.",
+      "The check is read-only and can run while the file system is in use. Exits with"
+          + " 1 if it finds a problem."
+    })
+public final class FsckCommand extends FileSystemCommand {
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Option(
+      names = "--read",
+      description = "In a bucket, also read every object and verify its checksum.")
+  private boolean read;
+
+  @Override
+  public Integer call() throws IOException {
+    FsckReport report;
+    try (AdminClient client = connect()) {
+      SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
+      if (!asked.routing().getFileSystem().hasVolumeStorage()) {
+        return printReport(BucketCheckReport.of(asked, read));
+      }
+      if (read) {
+        throw new IOException(
+            "file system '"
+                + name
+                + "' is on volumes, whose blocks have no checksums: omit --read");
+      }
+      report = FsckReport.of(client, name);
+    }
+    List<String> problems = report.problems();
+    if (json) {
+      JsonOutput.print(report.toJson());
+    } else {
+      System.out.println(SpaceCheckResult.summary(report.raftGroups()));
+      report.loans().summary().ifPresent(System.out::println);
+      problems.forEach(System.out::println);
+      System.out.println(
+          problems.isEmpty()
+              ? "'" + name + "' is consistent: no block has more than one owner"
+              : "'" + name + "' is NOT consistent: problems: " + problems.size());
+    }
+    return problems.isEmpty() ? 0 : 1;
+  }
+
+  private int printReport(BucketCheckReport report) {
+    if (json) {
+      JsonOutput.print(report.toJson());
+    } else {
+      report.print();
+    }
+    return report.isConsistent() ? 0 : 1;
+  }
+}

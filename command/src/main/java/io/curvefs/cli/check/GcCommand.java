@@ -1,0 +1,228 @@
+package io.curvefs.cli.check;
+
+import io.curvefs.cli.inspect.SessionlessFileSystemReader;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.objectstore.JournalClaim;
+import io.curvefs.objectstore.ObjectStore;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Finds and deletes leaked objects, which were uploaded but never committed to a file. */
+@Command(
+    name = "gc",
+    description = {
+      "Find and delete leaked objects in a bucket. These are objects that no file"
+          + " references, for example after a mount was killed.",
+      "Changes nothing without --delete, and can run while the file system is in use."
+          + " Objects needed by mounts, write-back journals, the trash, open files or clones"
+          + " are kept. See docs/operating/inspect.md."
+    })
+public final class GcCommand extends FileSystemCommand {
+  /** It is common for a mount to lose its session for less than this. */
+  private static final Duration AGE_MIN = Duration.ofHours(1);
+
+  private static final int KEYS_IN_JSON_MAX = 10_000;
+
+  @Option(names = "--delete", description = "Delete the leaked objects.")
+  private boolean delete;
+
+  @Option(
+      names = "--age",
+      paramLabel = "TIME",
+      defaultValue = "7d",
+      description =
+          "Keep objects younger than this, because a host may have been suspended or"
+              + " disconnected that long. Default: ${DEFAULT-VALUE}")
+  private String age;
+
+  @Option(names = "--force", description = "Allow --delete with an --age of less than 1h.")
+  private boolean force;
+
+  @Option(
+      names = "--lost-journal",
+      paramLabel = "ID",
+      description =
+          "Declare this write-back journal permanently lost; objects uploaded from it"
+              + " count as leaked.")
+  private List<String> lostJournals = new ArrayList<>();
+
+  @Option(names = "--list", description = "List each leaked object.")
+  private boolean list;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  private final List<String> keys = new ArrayList<>();
+
+  /** The objects retained for one write-back journal. */
+  private record JournalRetention(String journal, String place, long objects, long bytes) {
+    JournalRetention plus(JournalRetention more) {
+      return new JournalRetention(journal, place, objects + more.objects, bytes + more.bytes);
+    }
+  }
+
+  @Override
+  public Integer call() throws IOException {
+    LeakedObjectSweep.SweepOptions options =
+        new LeakedObjectSweep.SweepOptions(
+            Duration.ofSeconds(TimeSpan.seconds("--age", age)), delete, Set.copyOf(lostJournals));
+    if (delete && !force && options.age().compareTo(AGE_MIN) < 0) {
+      throw new IllegalArgumentException(
+          ("with --age=%s, a mount that is briefly disconnected from the metaservers could"
+                  + " lose data that it is writing: use 1h or more, or --force if no such mount can exist")
+              .formatted(age));
+    }
+    LeakedObjectSweep sweep;
+    Collection<JournalRetention> journals;
+    try (AdminClient client = connect();
+        ProgressLine bars = new ProgressLine()) {
+      SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
+      try (ObjectStore store = asked.openBucket("'curvefs fsck " + name + "' checks its space");
+          MetaClient session = delete ? connect(name, "curvefs gc") : null) {
+        asked.requireWriteAccess(session);
+        sweep =
+            new LeakedObjectSweep(
+                new UncachedMetadataReader(asked),
+                store,
+                options,
+                (key, bytes) -> leaked(key, bars),
+                bars::showTask);
+        run(sweep);
+        journals = journals(sweep, store);
+      }
+    }
+    if (json) {
+      JsonOutput.print(toJson(sweep, options, journals));
+    } else {
+      print(sweep, journals);
+    }
+    return 0;
+  }
+
+  private void run(LeakedObjectSweep sweep) throws IOException {
+    try {
+      sweep.run(Instant.now());
+    } catch (IOException e) {
+      if (!delete) {
+        throw e;
+      }
+      throw new IOException(
+          "%s (gc stopped after deleting %d objects)".formatted(e.getMessage(), sweep.deleted()),
+          e);
+    }
+  }
+
+  private void leaked(String key, ProgressLine bars) {
+    if (list && !json) {
+      bars.clear();
+      System.out.println(key);
+    } else if (list && keys.size() < KEYS_IN_JSON_MAX) {
+      keys.add(key);
+    }
+  }
+
+  private static Collection<JournalRetention> journals(LeakedObjectSweep sweep, ObjectStore store)
+      throws IOException {
+    Map<String, JournalRetention> journals = new TreeMap<>();
+    for (Map.Entry<JournalClaim, LeakedObjectSweep.ObjectCount> each : sweep.claimed().entrySet()) {
+      JournalClaim claim = each.getKey();
+      journals.merge(
+          claim.journal(),
+          new JournalRetention(
+              claim.journal(),
+              claim.readLocation(store),
+              each.getValue().objects(),
+              each.getValue().bytes()),
+          JournalRetention::plus);
+    }
+    return journals.values();
+  }
+
+  private JsonObject toJson(
+      LeakedObjectSweep sweep,
+      LeakedObjectSweep.SweepOptions options,
+      Collection<JournalRetention> journals) {
+    JsonObject described =
+        new JsonObject()
+            .with("file_system", name)
+            .with("dry_run", !delete)
+            .with("age_seconds", options.age().toSeconds());
+    for (LeakedObjectSweep.ObjectDisposition fate : LeakedObjectSweep.ObjectDisposition.values()) {
+      String key = fate.name().toLowerCase(Locale.ROOT);
+      described.put(key + "_objects", sweep.count(fate).objects());
+      described.put(key + "_bytes", sweep.count(fate).bytes());
+    }
+    return described
+        .with("foreign_objects", sweep.foreign())
+        .with("deleted_objects", sweep.deleted())
+        .with(
+            "journals",
+            journals.stream()
+                .map(
+                    kept ->
+                        new JsonObject()
+                            .with("id", kept.journal)
+                            .with("place", kept.place)
+                            .with("objects", kept.objects)
+                            .with("size_bytes", kept.bytes))
+                .toList())
+        .withIf(list, "leaked", keys);
+  }
+
+  private void print(LeakedObjectSweep sweep, Collection<JournalRetention> journals) {
+    TextTable table = new TextTable("OBJECTS", "SIZE", "");
+    for (LeakedObjectSweep.ObjectDisposition fate : LeakedObjectSweep.ObjectDisposition.values()) {
+      LeakedObjectSweep.ObjectCount count = sweep.count(fate);
+      if (count.objects() > 0
+          || fate == LeakedObjectSweep.ObjectDisposition.USED
+          || fate == LeakedObjectSweep.ObjectDisposition.LEAKED) {
+        table.row(count.objects(), ByteSize.text((double) count.bytes()), meaning(fate));
+      }
+    }
+    if (sweep.foreign() > 0) {
+      table.row(sweep.foreign(), "-", "not named like CurveFS objects, so they are kept");
+    }
+    System.out.print(table);
+    for (JournalRetention kept : journals) {
+      System.out.printf(
+          "%d objects are kept for the write-back journal at %s: mount there again; if the"
+              + " journal is permanently lost, add --lost-journal %s%n",
+          kept.objects, TerminalEscaper.escape(kept.place), kept.journal);
+    }
+    if (!delete && sweep.count(LeakedObjectSweep.ObjectDisposition.LEAKED).objects() > 0) {
+      System.out.println(
+          "this was a dry run: --list shows the leaked objects, --delete deletes them");
+    }
+  }
+
+  private String meaning(LeakedObjectSweep.ObjectDisposition fate) {
+    return switch (fate) {
+      case USED -> "used by files, including open files and those in the trash";
+      case QUEUED -> "being deleted or compacted by the metaservers";
+      case SESSION -> "unreferenced, but written by an active mount";
+      case JOURNAL -> "unreferenced, but kept for a write-back journal";
+      case YOUNG -> "unreferenced, but younger than " + age;
+      case LEAKED -> delete ? "leaked, and deleted now" : "leaked";
+    };
+  }
+}

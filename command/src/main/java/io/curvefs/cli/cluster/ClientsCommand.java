@@ -1,0 +1,139 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.proto.Client;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.AccessToken;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Lists the clients that have a session. */
+@Command(
+    name = "clients",
+    description = {
+      "List the mounts and commands that have a session. Shows each client's location,"
+          + " version and token, the time since its last heartbeat (sent every 4 s; a client"
+          + " is fenced after 20 s), how many cluster changes it has not received, and how"
+          + " much of its write-back journal is not uploaded."
+    })
+public final class ClientsCommand extends AdminCommand {
+  @Parameters(
+      index = "0",
+      arity = "0..1",
+      paramLabel = "NAME",
+      description = "File system name. Default: all")
+  private String name = "";
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public String targetFileSystem() {
+    return name;
+  }
+
+  /**
+   * Fetches the list of clients.
+   *
+   * @param fileSystem a file system's name; empty for all
+   */
+  static CoordinateReply listClients(AdminClient client, String fileSystem) throws IOException {
+    return client.callCoordinatorIfSupported(
+        CoordinateRequest.newBuilder()
+            .setListClients(ListFsRequest.newBuilder().setName(fileSystem)),
+        "upgrade them; until then 'curvefs fs info' shows the mounts");
+  }
+
+  @Override
+  public Integer call() throws IOException {
+    CoordinateReply reply;
+    try (AdminClient client = connect()) {
+      reply = listClients(client, name);
+    }
+    if (json) {
+      JsonOutput.print(
+          reply.getClientsList().stream()
+              .map(client -> toJson(client, reply.getRoutingEpoch()))
+              .toList());
+    } else if (reply.getClientsCount() == 0) {
+      System.out.println("no clients are connected");
+    } else {
+      System.out.print(table(reply));
+    }
+    return 0;
+  }
+
+  private static JsonObject toJson(Client client, long epoch) {
+    Session session = client.getSession();
+    boolean hasSentHeartbeat = client.getRoutingEpoch() != 0;
+    boolean reportsVersion = !session.getVersion().isEmpty();
+    return new JsonObject()
+        .with("session", session.getId())
+        .with("file_system", client.getFileSystem())
+        .with("host", session.getHost())
+        .withIf(client.hasAsker(), "address", client.getAsker().getAddress())
+        .with("mount_point", session.getMountPoint())
+        .with("pid", session.getPid())
+        .with("read_only", session.getReadOnly())
+        .withIf(reportsVersion, "version", session.getVersion())
+        .withIf(
+            client.getAsker().hasGrant(),
+            "token_id",
+            AccessToken.idText(client.getAsker().getGrant().getId()))
+        .withIf(
+            session.hasSince(),
+            "since",
+            Instant.ofEpochSecond(session.getSince().getSeconds()).toString())
+        .with("silent_seconds", client.getSilentMillis() / 1000.0)
+        .withIf(hasSentHeartbeat, "changes_behind", epoch - client.getRoutingEpoch())
+        .withIf(hasSentHeartbeat && reportsVersion, "staged_bytes", client.getStagedBytes());
+  }
+
+  private static TextTable table(CoordinateReply reply) {
+    TextTable table =
+        new TextTable(
+            "SESSION",
+            "FILE SYSTEM",
+            "HOST",
+            "ADDRESS",
+            "MOUNT",
+            "PID",
+            "VERSION",
+            "TOKEN",
+            "SILENT",
+            "BEHIND",
+            "STAGED");
+    for (Client client : reply.getClientsList()) {
+      Session session = client.getSession();
+      JsonObject known = toJson(client, reply.getRoutingEpoch());
+      table.row(
+          session.getId(),
+          client.getFileSystem(),
+          session.getHost(),
+          known.getOrDefault("address", "-"),
+          session.getMountPoint() + (session.getReadOnly() ? " (ro)" : ""),
+          session.getPid(),
+          known.getOrDefault("version", "earlier"),
+          known.getOrDefault("token_id", "-"),
+          TimeSpan.approximate(Duration.ofMillis(client.getSilentMillis())),
+          known.getOrDefault("changes_behind", "-"),
+          known.containsKey("staged_bytes")
+              ? ByteSize.text((double) client.getStagedBytes())
+              : "-");
+    }
+    return table;
+  }
+}

@@ -1,0 +1,47 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.JsonOutput;
+import java.time.Instant;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Shows the status of the metaservers and the health of the cluster. */
+@Command(
+    name = "cluster",
+    description = {
+      "Show cluster health, and manage metaservers and tokens. Without a subcommand,"
+          + " shows each metaserver's state, leader count, replication lag and free disk"
+          + " space, then 'healthy' or each problem with its fix.",
+      "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
+          + " a Raft group has no leader, or fewer replicas than the servers allow; or if a"
+          + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
+          + " full (below 2 GiB)."
+    },
+    subcommands = {
+      TokenCommand.class,
+      ClusterEnableAuthCommand.class,
+      ClusterRemoveCommand.class,
+      ClusterReplaceCommand.class
+    })
+public final class ClusterCommand extends AdminCommand {
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() {
+    ClusterStatusView view;
+    try (AdminClient client = connect()) {
+      view = ClusterStatusCollector.collect(client, metaservers());
+    }
+    ClusterHealthReport verdict = new ClusterHealthReport(view, Instant.now());
+    if (json) {
+      JsonOutput.print(ClusterStatusFormatter.toJson(view.servers()));
+    } else {
+      System.out.println(ClusterStatusFormatter.table(view.servers()));
+      verdict.lines().forEach(System.out::println);
+    }
+    return verdict.isHealthy() ? 0 : 1;
+  }
+}

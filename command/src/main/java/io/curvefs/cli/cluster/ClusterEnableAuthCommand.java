@@ -1,0 +1,215 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.proto.Client;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/**
+ * Enables authentication by moving all metaservers through the stages of {@link Closure} and
+ * waiting for the mounts to obtain tokens.
+ */
+@Command(
+    name = "enable-auth",
+    aliases = "close",
+    description = {
+      "Enable token authentication and TLS on a running cluster. 'close' is an older"
+          + " name of this command.",
+      "All metaservers must be up. Each running mount obtains a token for its file"
+          + " system and stores it on its host; the current user gets an admin token. If"
+          + " interrupted, run the command again."
+    })
+public final class ClusterEnableAuthCommand extends AdminCommand {
+  /** A mount that has not sent a heartbeat within this time has been fenced. */
+  private static final Duration MOUNTS_TIMEOUT = Duration.ofSeconds(40);
+
+  /** Time for in-flight plaintext requests between metaservers to complete. */
+  private static final Duration SETTLE = Duration.ofSeconds(2);
+
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
+  private static final Duration RPC_TIMEOUT = Duration.ofSeconds(15);
+
+  @Option(
+      names = "--force",
+      description =
+          "Enable authentication even if some mounts cannot obtain a token; their requests"
+              + " then fail.")
+  private boolean force;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    try (AdminClient client = connect();
+        RpcClient anonymous = new RpcClient(1, ClientCredentials.anonymous())) {
+      Map<HostPort, KeptKey> open = serversWithoutAuth(anonymous, servers(client));
+      if (open.isEmpty()) {
+        System.out.println("authentication is already enabled");
+        return 0;
+      }
+      requireNone(
+          clients(client, ClusterEnableAuthCommand::lacksTokenSupport),
+          "run a version without token support: upgrade and remount them");
+      KeyMaterial key =
+          open.values().stream()
+              .filter(KeptKey::hasKey)
+              .map(KeptKey::getKey)
+              .findFirst()
+              .orElseGet(() -> ClusterKey.generate(new SecureRandom()).material());
+      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_KEYED);
+      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_CLOSING);
+      System.out.println("the metaservers now use TLS between each other");
+      client.credentials().adopt(new ClusterKey(key).issue(Grant.getDefaultInstance(), List.of()));
+      saveAdminToken(client, new ClusterKey(key));
+      awaitMounts(client);
+      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_CLOSED);
+      System.out.println(
+          "authentication is enabled. 'curvefs cluster token list' shows the tokens that"
+              + " mounts obtained; for other hosts, run 'curvefs cluster token create'");
+      return 0;
+    }
+  }
+
+  private static boolean lacksTokenSupport(Client client) {
+    return client.getSession().getVersion().isEmpty();
+  }
+
+  private static List<ServerInfo> servers(AdminClient client) throws IOException {
+    Routing routing = client.route("", AdminClient.DEFAULT_TIMEOUT);
+    Set<Integer> unfit = new TreeSet<>();
+    routing.getGroupsList().forEach(group -> unfit.addAll(group.getServersList()));
+    routing.getServersList().forEach(server -> unfit.add(server.getId()));
+    routing.getServersList().stream()
+        .filter(server -> server.getFeatures() >= ServerFeatures.TOKENS)
+        .map(ServerInfo::getId)
+        .forEach(unfit::remove);
+    if (!unfit.isEmpty()) {
+      throw new IOException(
+          "metaservers "
+              + unfit
+              + " run an older version or have never been started: start this version on each first");
+    }
+    return routing.getServersList();
+  }
+
+  /** Returns the key state of each server that does not enforce authentication yet. */
+  private static Map<HostPort, KeptKey> serversWithoutAuth(
+      RpcClient anonymous, List<ServerInfo> servers) throws IOException {
+    Map<HostPort, KeptKey> open = new LinkedHashMap<>();
+    for (ServerInfo server : servers) {
+      HostPort address = LeaderClient.address(server);
+      try {
+        open.put(address, sendKeyRequest(anonymous, address, KeyRequest.newBuilder()));
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.NO_TOKEN) {
+          throw new IOException(
+              "all metaservers must be up; start server %s or remove it: %s"
+                  .formatted(server.getId(), e.getMessage()),
+              e);
+        }
+      }
+    }
+    return open;
+  }
+
+  private static void advanceStage(
+      RpcClient anonymous, Set<HostPort> servers, KeyMaterial key, Closure closure)
+      throws IOException {
+    for (HostPort server : servers) {
+      try {
+        sendKeyRequest(
+            anonymous,
+            server,
+            KeyRequest.newBuilder().setPut(KeptKey.newBuilder().setKey(key).setClosure(closure)));
+      } catch (StatusException e) {
+        throw new IOException(
+            "the cluster is working, but authentication is not enabled yet; run this command"
+                + " again: "
+                + e.getMessage(),
+            e);
+      }
+    }
+  }
+
+  private static KeptKey sendKeyRequest(RpcClient rpc, HostPort server, KeyRequest.Builder request)
+      throws IOException {
+    return AdminClient.await(
+            rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, RPC_TIMEOUT))
+        .getKept();
+  }
+
+  private static void saveAdminToken(AdminClient client, ClusterKey key) throws IOException {
+    Path file = Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
+    if (Keyring.readValid(file).isEmpty()) {
+      String note = "of the user who enabled authentication, on " + hostName();
+      Keyring.append(file, TokenCommand.create(client, Grant.newBuilder(), note), note);
+    }
+    System.out.println("admin token saved in " + file);
+  }
+
+  private void awaitMounts(AdminClient client) throws IOException, InterruptedException {
+    Thread.sleep(SETTLE.toMillis());
+    Deadline deadline = Deadline.in(MOUNTS_TIMEOUT);
+    int lastReported = 0;
+    while (true) {
+      List<Client> left = clients(client, one -> !one.getAsker().hasGrant());
+      if (left.stream().allMatch(ClusterEnableAuthCommand::lacksTokenSupport)
+          || deadline.hasPassed()) {
+        requireNone(left, "have not obtained a token: check their logs and run this command again");
+        return;
+      }
+      if (left.size() != lastReported) {
+        lastReported = left.size();
+        System.out.println("mounts that still need a token: " + lastReported);
+      }
+      Thread.sleep(POLL_INTERVAL.toMillis());
+    }
+  }
+
+  private static List<Client> clients(AdminClient client, Predicate<Client> wanted)
+      throws IOException {
+    return ClientsCommand.listClients(client, "").getClientsList().stream().filter(wanted).toList();
+  }
+
+  private void requireNone(List<Client> clients, String why) throws IOException {
+    if (!clients.isEmpty() && !force) {
+      String names =
+          clients.stream()
+              .map(one -> one.getSession().getHost() + ":" + one.getSession().getMountPoint())
+              .collect(Collectors.joining(", "));
+      throw new IOException(
+          ("authentication was not enabled because these mounts %s, or disconnect them with"
+                  + " --force: %s")
+              .formatted(why, names));
+    }
+  }
+}

@@ -1,0 +1,273 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
+import io.curvefs.cli.cluster.ClusterStatusView.PeerConnectivity;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.RaftStatsClient;
+import io.curvefs.proto.BalanceReply;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerBalance;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Collectors;
+
+/** Collects the status of the coordinator and of each metaserver. */
+final class ClusterStatusCollector {
+  private static final Duration RPC_TIMEOUT = Duration.ofSeconds(5);
+  private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
+
+  /** Followers learn of a new leader within this time; a longer gap is a fault. */
+  private static final Duration LEADER_CHANGE_MAX = Duration.ofSeconds(1);
+
+  private static final String LEADER = "curvefs.raft.leader";
+  private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
+  private static final String APPLIED = "curvefs.raft.applied.index";
+
+  private ClusterStatusCollector() {}
+
+  /**
+   * Queries the cluster; unresponsive servers are reported as down.
+   *
+   * @param given addresses of some of the metaservers
+   * @throws IllegalArgumentException if the token is missing or rejected
+   */
+  static ClusterStatusView collect(AdminClient client, List<HostPort> given) {
+    Routing routing;
+    try {
+      routing = client.route("", RPC_TIMEOUT);
+    } catch (IOException e) {
+      if (RpcErrors.isAuthFailure(e)) {
+        throw new IllegalArgumentException(e.getMessage(), e);
+      }
+      return new ClusterStatusView(
+          servers(client, discoverServers(client, given), Routing.getDefaultInstance(), Map.of()),
+          Routing.getDefaultInstance(),
+          BalanceReply.getDefaultInstance(),
+          String.valueOf(e.getMessage()));
+    }
+    BalanceReply balance = balance(client);
+    Map<Integer, ServerBalance> reportedByCoordinator =
+        balance.getServersList().stream()
+            .collect(Collectors.toMap(ServerBalance::getServer, server -> server));
+    boolean isNew = routing.getServersCount() == 0; // the servers have not registered yet
+    return new ClusterStatusView(
+        servers(
+            client,
+            isNew ? discoverServers(client, given) : ids(routing.getServersList()),
+            routing,
+            reportedByCoordinator),
+        routing,
+        balance,
+        isNew ? "the cluster is still starting up: try again in a few seconds" : null);
+  }
+
+  private static Map<HostPort, Integer> ids(List<ServerInfo> servers) {
+    Map<HostPort, Integer> ids = new LinkedHashMap<>();
+    servers.forEach(server -> ids.put(LeaderClient.address(server), server.getId()));
+    return ids;
+  }
+
+  /** Returns the servers known to any of the given ones, or the given ones if none responds. */
+  private static Map<HostPort, Integer> discoverServers(AdminClient client, List<HostPort> given) {
+    List<CompletableFuture<HelloReply>> asked =
+        given.stream().map(server -> client.hello(server, HELLO_TIMEOUT)).toList();
+    Map<HostPort, Integer> ids = new LinkedHashMap<>();
+    asked.stream()
+        .map(answer -> answer.exceptionally(down -> HelloReply.getDefaultInstance()).join())
+        .forEach(reply -> ids.putAll(ids(reply.getServersList())));
+    if (ids.isEmpty()) {
+      given.forEach(address -> ids.put(address, 0));
+    }
+    return ids;
+  }
+
+  private static BalanceReply balance(AdminClient client) {
+    try {
+      BalanceRequest show = BalanceRequest.getDefaultInstance();
+      return client
+          .callCoordinator(CoordinateRequest.newBuilder().setBalance(show), RPC_TIMEOUT)
+          .getBalance();
+    } catch (IOException e) {
+      return BalanceReply.getDefaultInstance(); // the coordinator runs an older version
+    }
+  }
+
+  private static List<MetaserverStatus> servers(
+      AdminClient client,
+      Map<HostPort, Integer> ids,
+      Routing routing,
+      Map<Integer, ServerBalance> reportedByCoordinator) {
+    Map<HostPort, Map<String, Double>> answers;
+    Map<HostPort, Map<String, Double>> later;
+    Map<HostPort, Set<Integer>> unreachable;
+    try (RaftStatsClient counters =
+        new RaftStatsClient(List.copyOf(ids.keySet()), client.credentials())) {
+      answers = counters.read();
+      if (ids.keySet().stream()
+          .anyMatch(address -> !leaderless(address, ids, answers, routing).isEmpty())) {
+        LockSupport.parkNanos(LEADER_CHANGE_MAX.toNanos());
+        later = counters.read();
+      } else {
+        later = answers;
+      }
+      Map<HostPort, Integer> running = new LinkedHashMap<>(ids);
+      running.keySet().retainAll(answers.keySet());
+      unreachable = running.size() > 1 ? counters.probe(running) : Map.of();
+    }
+    Map<Integer, Double> newest = new HashMap<>();
+    for (Map<String, Double> answer : answers.values()) {
+      metricByGroup(answer, APPLIED)
+          .forEach((group, index) -> newest.merge(group, index, Math::max));
+    }
+    List<MetaserverStatus> all = new ArrayList<>();
+    for (Map.Entry<HostPort, Integer> server : ids.entrySet()) {
+      HostPort address = server.getKey();
+      int id = server.getValue();
+      Map<String, Double> answer = answers.getOrDefault(address, Map.of());
+      Map<Integer, Double> applied = metricByGroup(answer, APPLIED);
+      Map<Integer, Double> expected = new HashMap<>(newest);
+      Set<Integer> groups = expected.keySet();
+      groups.removeIf(group -> isBeingAdded(group, id, routing));
+      groups.removeIf(
+          group -> !applied.containsKey(group) && !shouldHaveReplica(group, id, routing));
+      double behind =
+          expected.entrySet().stream()
+              .mapToDouble(group -> group.getValue() - applied.getOrDefault(group.getKey(), 0.0))
+              .sum();
+      boolean whole = groups.stream().allMatch(group -> applied.getOrDefault(group, 0.0) > 0);
+      Map<Integer, Double> leads = metricByGroup(answer, LEADER);
+      leads.values().removeIf(is -> is <= 0);
+      boolean isUp = answers.containsKey(address);
+      Set<Integer> leaderless = leaderless(address, ids, answers, routing);
+      if (later.containsKey(address)) {
+        leaderless.retainAll(leaderless(address, ids, later, routing));
+      }
+      all.add(
+          new MetaserverStatus(
+              id,
+              address,
+              isUp,
+              Set.copyOf(leads.keySet()),
+              isUp ? applied.size() : groups(id, routing),
+              whole,
+              behind,
+              answer.get(RaftStatsClient.DISK_FREE),
+              reportedByCoordinator.get(id),
+              new PeerConnectivity(
+                  leaderless,
+                  unreachable.getOrDefault(address, Set.of()),
+                  isIsolated(address, id, unreachable))));
+    }
+    return all;
+  }
+
+  /**
+   * Returns the groups that another server leads while this member knows no leader. Replicas that
+   * are being added or removed are ignored.
+   */
+  private static Set<Integer> leaderless(
+      HostPort address,
+      Map<HostPort, Integer> ids,
+      Map<HostPort, Map<String, Double>> answers,
+      Routing routing) {
+    int id = ids.getOrDefault(address, 0);
+    Set<Integer> groups = new HashSet<>();
+    metricByGroup(answers.getOrDefault(address, Map.of()), LEADER_KNOWN)
+        .forEach(
+            (group, known) -> {
+              if (known == 0
+                  && shouldHaveReplica(group, id, routing)
+                  && !isBeingAdded(group, id, routing)
+                  && routing.getMovesList().stream()
+                      .noneMatch(move -> move.getGroup() == group && move.getRemove() == id)
+                  && answers.values().stream()
+                      .anyMatch(
+                          other -> other.getOrDefault(LEADER + "{group=" + group + "}", 0.0) > 0)) {
+                groups.add(group);
+              }
+            });
+    return groups;
+  }
+
+  /**
+   * Returns whether a server can reach none of the other running servers, or none of them can reach
+   * it.
+   */
+  private static boolean isIsolated(
+      HostPort address, int id, Map<HostPort, Set<Integer>> unreachable) {
+    Map<HostPort, Set<Integer>> others = new HashMap<>(unreachable);
+    Set<Integer> own = others.remove(address);
+    return own != null
+        && !others.isEmpty()
+        && (own.size() >= others.size()
+            || others.values().stream().allMatch(failed -> failed.contains(id)));
+  }
+
+  /**
+   * Returns whether a server is receiving its initial copy of a group, in which case its lag is
+   * ignored.
+   */
+  private static boolean isBeingAdded(int group, int server, Routing routing) {
+    return routing.getMovesList().stream()
+        .anyMatch(move -> move.getGroup() == group && move.getAdd() == server);
+  }
+
+  /** Returns the number of groups that should have a replica on a server. */
+  private static int groups(int server, Routing routing) {
+    long data =
+        routing.getGroupsList().stream()
+            .filter(group -> group.getServersList().contains(server))
+            .count();
+    return (int) data + (shouldHaveReplica(0, server, routing) ? 1 : 0);
+  }
+
+  /**
+   * Returns whether a group should have a replica on a server. Unless the routing lists the
+   * coordinator's servers, they are assumed to be those of the data groups.
+   *
+   * @param server the server's id; 0 if unknown, which matches every group
+   */
+  private static boolean shouldHaveReplica(int id, int server, Routing routing) {
+    if (id == 0 && server != 0 && routing.getCoordinatorsCount() > 0) {
+      return routing.getCoordinatorsList().contains(server);
+    }
+    List<GroupInfo> groups =
+        routing.getGroupsList().stream().filter(group -> group.getId() == id).toList();
+    return server == 0
+        || (groups.isEmpty() ? routing.getGroupsList() : groups)
+            .stream().anyMatch(group -> group.getServersList().contains(server));
+  }
+
+  /** Returns the values of a per-group metric, by group. */
+  private static Map<Integer, Double> metricByGroup(Map<String, Double> values, String metric) {
+    String before = metric + "{group=";
+    Map<Integer, Double> found = new TreeMap<>();
+    values.forEach(
+        (name, value) -> {
+          if (name.startsWith(before)) {
+            found.put(
+                Integer.parseInt(name.substring(before.length(), name.length() - "}".length())),
+                value);
+          }
+        });
+    return found;
+  }
+}

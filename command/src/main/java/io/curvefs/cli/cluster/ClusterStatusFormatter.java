@@ -1,0 +1,105 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
+import io.curvefs.cli.cluster.ClusterStatusView.ServerHealthState;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.proto.ServerBalance;
+import java.time.Duration;
+import java.util.List;
+
+/**
+ * Formats the status of a cluster's metaservers as a table or JSON. Unknown values are left empty
+ * or omitted.
+ */
+final class ClusterStatusFormatter {
+  private ClusterStatusFormatter() {}
+
+  static TextTable table(List<MetaserverStatus> servers) {
+    TextTable table =
+        new TextTable(
+            "ID", "ADDRESS", "ZONE", "STATE", "GROUPS", "LEADS", "OPS/S", "INODES", "FREE",
+            "BEHIND");
+    for (MetaserverStatus server : servers) {
+      ServerBalance coordinatorInfo = server.coordinatorInfo();
+      boolean answers = server.isResponding();
+      table.row(
+          server.id() == 0 ? "" : Integer.toString(server.id()),
+          server.address().toString(),
+          coordinatorInfo == null ? "" : coordinatorInfo.getZone(),
+          state(server),
+          answers || coordinatorInfo != null ? Integer.toString(server.groups()) : "",
+          answers ? Integer.toString(server.leads().size()) : "",
+          answers && coordinatorInfo != null
+              ? "%.0f".formatted(coordinatorInfo.getOperations())
+              : "",
+          coordinatorInfo != null && coordinatorInfo.hasSilentMillis()
+              ? Long.toString(coordinatorInfo.getInodes())
+              : "",
+          server.free() == null ? "" : ByteSize.text(server.free()),
+          answers ? "%.0f".formatted(server.behind()) : "");
+    }
+    return table;
+  }
+
+  /**
+   * Formats the state with its duration, such as {@code up 3d}, {@code down over 15m}, {@code
+   * behind, up 20s}.
+   */
+  private static String state(MetaserverStatus server) {
+    String state = server.state().text();
+    Duration since = server.since();
+    if (since == null) {
+      return state;
+    }
+    return state
+        + (server.state() == ServerHealthState.UP || server.state() == ServerHealthState.DOWN
+            ? " "
+            : ", up ")
+        + (server.isDowntimeLowerBound() ? "over " : "")
+        + TimeSpan.approximate(since);
+  }
+
+  /** Returns the objects for {@code JsonOutput} to print. */
+  static List<JsonObject> toJson(List<MetaserverStatus> servers) {
+    return servers.stream().map(ClusterStatusFormatter::toJson).toList();
+  }
+
+  private static JsonObject toJson(MetaserverStatus server) {
+    JsonObject described = new JsonObject();
+    described.put("id", server.id());
+    described.put("address", server.address().toString());
+    described.put("state", server.state().text());
+    ServerBalance coordinatorInfo = server.coordinatorInfo();
+    if (server.isResponding()) {
+      described.put("leads", server.leads().size());
+      described.put("groups", server.groups());
+      if (coordinatorInfo != null) {
+        described.put("operations_per_second", coordinatorInfo.getOperations());
+      }
+      described.put("entries_behind", server.behind());
+      if (server.free() != null) {
+        described.put("disk_free_bytes", server.free());
+      }
+    } else if (coordinatorInfo != null) {
+      described.put("groups", server.groups());
+    }
+    // older coordinators do not report these fields
+    if (coordinatorInfo != null && coordinatorInfo.hasSilentMillis()) {
+      described.put("zone", coordinatorInfo.getZone());
+      described.put("inodes", coordinatorInfo.getInodes());
+      described.put("leaving", coordinatorInfo.getLeaving());
+    }
+    Duration since = server.since();
+    if (since != null) {
+      described.put(
+          server.isResponding()
+              ? "up_seconds"
+              : server.isDowntimeLowerBound() ? "down_seconds_min" : "down_seconds",
+          since.toSeconds());
+    }
+    return described;
+  }
+}

@@ -1,0 +1,211 @@
+package io.curvefs.cli.cluster;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.ListTokensRequest;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.GrantChecks;
+import java.io.IOException;
+import java.security.SecureRandom;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Parent of the commands that manage authentication tokens. */
+@Command(
+    name = "token",
+    description = "Create, list and revoke the tokens that mounts and commands authenticate with.",
+    subcommands = {
+      TokenCommand.CreateToken.class,
+      TokenCommand.ListTokens.class,
+      TokenCommand.RevokeToken.class
+    })
+final class TokenCommand {
+  private static final String UPGRADE =
+      "upgrade all of them, then run 'curvefs cluster enable-auth'";
+
+  /** Requests a new token from the cluster. */
+  static AccessToken create(AdminClient client, Grant.Builder grant, String note)
+      throws IOException {
+    grant.setId(AccessToken.randomId(new SecureRandom()));
+    IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
+    return AccessToken.parse(
+        client
+            .callCoordinatorIfSupported(
+                CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
+            .getToken());
+  }
+
+  private static JsonObject toJson(Grant grant) {
+    return new JsonObject()
+        .with("id", AccessToken.idText(grant.getId()))
+        .withIf(grant.getFileSystem() != 0, "file_system", grant.getFileSystemName())
+        .with("read_only", grant.getReadOnly())
+        .withIf(grant.getExpires() != 0, "expires", time(grant.getExpires()));
+  }
+
+  private static String time(long seconds) {
+    return Instant.ofEpochSecond(seconds).toString();
+  }
+
+  @Command(
+      name = "create",
+      description = {
+        "Create a token and print it. It is one line and is shown only once. Store it in"
+            + " a host's /etc/curvefs/tokens, in a file named by --token-file or the mount"
+            + " option token_file, or in $CURVEFS_TOKEN.",
+        "Without --fs and --read-only, it is an admin token."
+      })
+  static final class CreateToken extends AdminCommand {
+    @Option(
+        names = "--fs",
+        paramLabel = "NAME",
+        description = "Restrict the token to this file system.")
+    private @Nullable String fileSystem;
+
+    @Option(
+        names = "--read-only",
+        description = "Allow no changes; the token can only mount with -o ro.")
+    private boolean readOnly;
+
+    @Option(
+        names = "--expires",
+        paramLabel = "TIME",
+        description = "Lifetime, such as 12h or 30d. Default: never expires")
+    private @Nullable String expires;
+
+    @Option(
+        names = "--note",
+        paramLabel = "TEXT",
+        description = "A note for 'token list', such as the owner.")
+    private String note = "";
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      Grant.Builder grant = Grant.newBuilder().setReadOnly(readOnly);
+      if (fileSystem != null) {
+        if (fileSystem.isEmpty()) { // an unset shell variable must not create an admin token
+          throw new IllegalArgumentException(
+              "--fs needs the name of a file system: 'curvefs fs list' shows them");
+        }
+        grant.setFileSystemName(fileSystem);
+      }
+      if (expires != null) {
+        grant.setExpires(Instant.now().getEpochSecond() + TimeSpan.seconds("--expires", expires));
+      }
+      try (AdminClient client = connect()) {
+        AccessToken token = create(client, grant, note);
+        if (json) {
+          JsonOutput.print(toJson(token.grant()).with("token", token.text()));
+        } else {
+          System.out.println(token.text());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "list", description = "List the tokens, without their secrets.")
+  static final class ListTokens extends AdminCommand {
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      List<IssuedToken> tokens;
+      try (AdminClient client = connect()) {
+        CoordinateRequest.Builder list =
+            CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance());
+        tokens =
+            client.callCoordinatorIfSupported(list, UPGRADE).getTokensList().stream()
+                .sorted(Comparator.comparing(IssuedToken::getCreated))
+                .toList();
+      }
+      if (json) {
+        JsonOutput.print(
+            tokens.stream()
+                .map(
+                    token ->
+                        toJson(token.getGrant())
+                            .with("state", state(token))
+                            .with("created", time(token.getCreated()))
+                            .with("note", token.getNote()))
+                .toList());
+        return 0;
+      }
+      TextTable table = new TextTable("ID", "FOR", "MAY", "STATE", "CREATED", "EXPIRES", "NOTE");
+      for (IssuedToken token : tokens) {
+        Grant grant = token.getGrant();
+        table.row(
+            AccessToken.idText(grant.getId()),
+            grant.getFileSystem() == 0 ? "(cluster)" : grant.getFileSystemName(),
+            grant.getReadOnly() ? "read" : "write",
+            state(token),
+            time(token.getCreated()),
+            grant.getExpires() == 0 ? "never" : time(grant.getExpires()),
+            token.getNote());
+      }
+      System.out.print(table);
+      return 0;
+    }
+
+    private static String state(IssuedToken token) {
+      if (token.getRevoked()) {
+        return "revoked";
+      }
+      return GrantChecks.hasExpired(token.getGrant(), Instant.now().getEpochSecond())
+          ? "expired"
+          : "valid";
+    }
+  }
+
+  @Command(
+      name = "revoke",
+      description = {
+        "Revoke a token. Takes effect within two seconds, including for running mounts.",
+        "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
+      })
+  static final class RevokeToken extends AdminCommand {
+    @Parameters(
+        index = "0",
+        paramLabel = "ID",
+        description = "The ID from 'token list', or the token itself.")
+    private String named = "";
+
+    @Override
+    public Integer call() throws IOException {
+      long id = id();
+      try (AdminClient client = connect()) {
+        client.callCoordinatorIfSupported(
+            CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+      }
+      System.out.println("token " + AccessToken.idText(id) + " is revoked");
+      return 0;
+    }
+
+    private long id() {
+      try {
+        return named.matches("\\p{XDigit}{1,15}")
+            ? Long.parseLong(named, 16)
+            : AccessToken.parse(named).grant().getId();
+      } catch (IllegalArgumentException e) {
+        throw new IllegalArgumentException(
+            "not a token or a token ID: 'curvefs cluster token list' shows the IDs", e);
+      }
+    }
+  }
+}

@@ -1,0 +1,259 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.backup.AtomicFileReplacement;
+import io.curvefs.cli.backup.ClusterSnapshot;
+import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.localcluster.DirectoryTrees;
+import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
+import io.curvefs.metaserver.store.StoreFailedException;
+import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.zip.GZIPOutputStream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Exports the metadata of one file system as JSON lines. */
+@Command(
+    name = "dump",
+    description = {
+      "Export a file system's metadata as JSON lines. The dump is a consistent"
+          + " snapshot; mounts keep working.",
+      "It contains no bucket credentials and no file data, which stays in the bucket."
+          + " 'curvefs load' reads it. See docs/operating/dump.md."
+    })
+public final class DumpCommand extends FileSystemCommand {
+  static final String STANDARD_STREAM = "-";
+
+  /**
+   * Time for the metaservers to learn of a release with their next heartbeat and finish their
+   * current garbage collection round. Until then they may delete objects that a compaction
+   * replaced.
+   */
+  private static final Duration RELEASE_PROPAGATION_DELAY = Duration.ofSeconds(3);
+
+  private static final int BUFFER_BYTES = 1 << 16;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "FILE",
+      description =
+          "Output file, replaced only when the new dump is complete; compressed if it ends"
+              + " in .gz. '-' is standard output.")
+  private Path file;
+
+  @Option(
+      names = "--release",
+      description = {
+        "For a migration: first release ownership of the objects, so that the dump can"
+            + " be loaded elsewhere.",
+        "The file system must be unmounted and cannot be mounted afterwards; 'curvefs"
+            + " load' in this cluster undoes the release."
+      })
+  private boolean release;
+
+  @Option(
+      names = "--json",
+      description = "Print the report as JSON; to standard error if FILE is '-'.")
+  private boolean json;
+
+  /** Summary of a written dump. */
+  private record DumpSummary(
+      DumpHeader header, DumpTotals totals, long trashedInodes, Duration writePause) {}
+
+  @Override
+  public Integer call() throws IOException {
+    if (file.toString().equals(STANDARD_STREAM)) {
+      printSummary(dump(new ErrorCheckingOutputStream(System.out)), System.err);
+      return 0;
+    }
+    try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
+      DumpSummary dumped;
+      try (OutputStream plain = Files.newOutputStream(whole.partial());
+          OutputStream out =
+              file.toString().endsWith(".gz") ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
+        dumped = dump(out);
+      }
+      whole.publish();
+      printSummary(dumped, System.out);
+      return 0;
+    }
+  }
+
+  private DumpSummary dump(OutputStream out) throws IOException {
+    Path scratch = Files.createTempDirectory("curvefs-dump-");
+    try (ShutdownCloser cleanup = new ShutdownCloser();
+        AdminClient client = connect()) {
+      cleanup.add(() -> DirectoryTrees.remove(scratch));
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      requireComplete(fileSystem);
+      try (FileSystemSnapshotStore rows =
+          new FileSystemSnapshotStore(fileSystem.getId(), scratch)) {
+        if (release && DetachedBucketName.of(fileSystem) == null) {
+          new ObjectOwnershipClient(client, name).release(fileSystem);
+          InterruptibleRunner.sleepUntil(System.nanoTime() + RELEASE_PROPAGATION_DELAY.toNanos());
+        }
+        return dump(client, rows, out);
+      }
+    } catch (StoreFailedException e) {
+      throw new IOException(
+          ("cannot store temporary metadata in %s: free up space there, or set"
+                  + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
+              .formatted(scratch.getParent()),
+          e);
+    }
+  }
+
+  private void requireComplete(FileSystem fileSystem) throws IOException {
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+    if (fileSystem.getState() != FileSystem.State.ACTIVE) {
+      throw new IOException("file system '" + name + "' is being created or deleted");
+    }
+    if (parked != null && parked.reason() == DetachedBucketName.Reason.LOADING) {
+      throw new IOException(parked.explain(name));
+    }
+  }
+
+  private DumpSummary dump(AdminClient client, FileSystemSnapshotStore rows, OutputStream out)
+      throws IOException {
+    BackupHeader snapshotHeader;
+    Duration held;
+    try (ClusterSnapshot cut = ClusterSnapshot.take(client);
+        TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
+      snapshotHeader = cut.header();
+      held = cut.writePause();
+      AtomicLong read = new AtomicLong();
+      cut.read(
+          rows.prefixes(),
+          (group, some) -> {
+            rows.add(some);
+            bar.show(read.addAndGet(some.size()), "rows");
+          });
+    }
+    DumpHeader header = header(snapshotHeader, rows);
+    DumpWriter writer = new DumpWriter(out, header);
+    try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
+      new TreeDumper(rows.resolveTransactions(), writer, bar).write();
+    }
+    return new DumpSummary(header, writer.end(), rows.trashedInodes(), held);
+  }
+
+  private DumpHeader header(BackupHeader snapshotHeader, FileSystemSnapshotStore rows)
+      throws IOException {
+    FileSystem fileSystem = rows.fileSystem();
+    if (fileSystem == null) {
+      throw new IOException("file system '" + name + "' was deleted during the dump");
+    }
+    requireComplete(fileSystem);
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    return new DumpHeader(
+        name,
+        fileSystem.getUuid(),
+        snapshotHeader.getClusterUuid(),
+        snapshotHeader.getTime(),
+        fileSystem.hasVolumeStorage()
+            ? null
+            : new DumpHeader.DumpedBucket(
+                parked == null ? store.getBucket() : parked.bucket(),
+                store.getEndpoint(),
+                store.getRegion(),
+                store.getVirtualHost()),
+        fileSystem.getTrashSeconds(),
+        rows.nextSession(),
+        parked == null ? null : parked.token());
+  }
+
+  private void printSummary(DumpSummary dumped, PrintStream report) {
+    DumpHeader header = dumped.header;
+    if (json) {
+      JsonObject described =
+          describe(file, name, header, dumped.totals)
+              .with("released", header.release() != null)
+              .with("trashed_inodes", dumped.trashedInodes)
+              .with("held_seconds", dumped.writePause.toMillis() / 1000.0);
+      report.println(JsonOutput.text(described));
+      return;
+    }
+    report.println("dumped '" + name + "': " + text(dumped.totals));
+    if (dumped.trashedInodes > 0) {
+      report.println("not in the dump: " + dumped.trashedInodes + " in the trash");
+    }
+    if (header.bucket() == null) {
+      report.println(
+          "the file system is on volumes: the dump has only names and attributes and"
+              + " cannot be loaded; use 'curvefs backup' for a full backup");
+    } else if (header.release() != null) {
+      report.printf(
+          "the file system has released its objects. Next: run 'curvefs load %s FILE' in"
+              + " the new cluster, then 'curvefs fs delete %s' here, which keeps the objects%n",
+          name, name);
+    }
+  }
+
+  /** Returns the JSON fields common to the reports of dump and load. */
+  static JsonObject describe(Path file, String name, DumpHeader header, DumpTotals totals) {
+    return new JsonObject()
+        .with("file", file.toString())
+        .with("file_system", name)
+        .with("uuid", header.uuid())
+        .with("time", TimeFormat.instant(header.time()).toString())
+        .with("inodes", totals.inodes())
+        .with("directories", totals.directories())
+        .with("files", totals.files())
+        .with("length_bytes", totals.lengthBytes())
+        .with("sha256", totals.sha256());
+  }
+
+  static String text(DumpTotals totals) {
+    return "%d directories, %d files of %s, %d others"
+        .formatted(
+            totals.directories(),
+            totals.files(),
+            ByteSize.text((double) totals.lengthBytes()),
+            totals.inodes() - totals.directories() - totals.files());
+  }
+
+  /**
+   * Surfaces write errors, such as a full disk or a closed pipe, that a {@link PrintStream}
+   * swallows.
+   */
+  private static final class ErrorCheckingOutputStream extends OutputStream {
+    private final PrintStream stream;
+
+    ErrorCheckingOutputStream(PrintStream stream) {
+      this.stream = stream;
+    }
+
+    @Override
+    public void write(int one) throws IOException {
+      write(new byte[] {(byte) one}, 0, 1);
+    }
+
+    @Override
+    public void write(byte[] bytes, int offset, int length) throws IOException {
+      stream.write(bytes, offset, length);
+      if (stream.checkError()) {
+        throw new IOException("cannot write to standard output: the dump is incomplete");
+      }
+    }
+  }
+}

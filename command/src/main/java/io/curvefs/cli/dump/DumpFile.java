@@ -1,0 +1,79 @@
+package io.curvefs.cli.dump;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.function.LongConsumer;
+
+/** A dump file that has been validated and can be read again. */
+public final class DumpFile {
+  private final String source;
+  private final Path file;
+  private final DumpHeader header;
+  private final DumpTotals totals;
+  private final DumpedObjects objects;
+
+  /** Receives each entry of a dump. */
+  @FunctionalInterface
+  public interface EntryConsumer {
+    void accept(DumpEntry entry) throws IOException;
+  }
+
+  private DumpFile(String source, Path file, DumpReader read, DumpedObjects objects) {
+    this.source = source;
+    this.file = file;
+    this.header = read.header();
+    this.totals = read.totals();
+    this.objects = objects;
+  }
+
+  /**
+   * Reads and validates the whole dump.
+   *
+   * @param source its name in messages
+   * @param progress receives the number of lines read
+   * @throws IOException as for {@link DumpReader}
+   */
+  public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
+    DumpedObjects.ObjectCollector objects = new DumpedObjects.ObjectCollector();
+    DumpReader read = read(source, file, objects::add, progress);
+    return new DumpFile(source, file, read, objects.end(read.header().nextSession()));
+  }
+
+  private static DumpReader read(
+      String source, Path file, EntryConsumer entries, LongConsumer progress) throws IOException {
+    try (InputStream in = Files.newInputStream(file)) {
+      DumpReader reader = new DumpReader(source, in);
+      long lines = 1;
+      for (DumpEntry entry = reader.next(); entry != null; entry = reader.next()) {
+        entries.accept(entry);
+        progress.accept(++lines);
+      }
+      return reader;
+    }
+  }
+
+  /**
+   * Reads the dump again. The entries are valid only if this returns normally.
+   *
+   * @param progress receives the number of lines read
+   */
+  public void read(EntryConsumer entries, LongConsumer progress) throws IOException {
+    if (!read(source, file, entries, progress).totals().equals(totals)) {
+      throw new IOException(source + " was replaced while it was read: load it again");
+    }
+  }
+
+  public DumpHeader header() {
+    return header;
+  }
+
+  public DumpTotals totals() {
+    return totals;
+  }
+
+  public DumpedObjects objects() {
+    return objects;
+  }
+}

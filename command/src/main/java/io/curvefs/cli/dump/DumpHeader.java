@@ -1,0 +1,30 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.proto.Timestamp;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The first line of a dump.
+ *
+ * @param uuid the prefix of the file system's objects
+ * @param cluster the UUID of the source cluster
+ * @param time the point in time that the dump captures
+ * @param bucket null for a file system on volumes
+ * @param nextSession higher than every session ID of the source cluster
+ * @param release the ID of the release of its objects; null if the file system still owned them
+ */
+public record DumpHeader(
+    String name,
+    String uuid,
+    String cluster,
+    Timestamp time,
+    @Nullable DumpedBucket bucket,
+    int trashSeconds,
+    int nextSession,
+    @Nullable String release) {
+  /** The version of the dump format. */
+  static final int VERSION = 1;
+
+  /** The location of the objects. It never includes access keys. */
+  public record DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {}
+}

@@ -1,0 +1,217 @@
+package io.curvefs.cli.dump;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.regex.Pattern;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/**
+ * Parses one line of a dump. Every method throws {@link IllegalArgumentException} with the reason
+ * if the line is invalid. No side effects.
+ */
+final class DumpLineParser {
+  private static final JsonMapper MAPPER = new JsonMapper();
+  private static final long UNSIGNED_MAX = 0xFFFF_FFFFL;
+  private static final Pattern MODE = Pattern.compile("[0-7]{1,4}");
+  private static final Pattern SLICE = Pattern.compile("[0-7][0-9a-f]{15}");
+  private static final Pattern TOKEN = Pattern.compile("[0-9a-f]{16}");
+
+  private final JsonNode json;
+
+  DumpLineParser(String text) {
+    try {
+      json = MAPPER.readTree(text);
+    } catch (JacksonException e) {
+      throw new IllegalArgumentException("invalid JSON", e);
+    }
+  }
+
+  boolean is(String type) {
+    return type.equals(json.path("type").stringValue(""));
+  }
+
+  long version() {
+    return number("version", Long.MAX_VALUE);
+  }
+
+  DumpHeader header() {
+    String uuid = text("uuid");
+    ObjectKeys.prefix(uuid); // rejects an invalid UUID
+    return new DumpHeader(
+        text("name"),
+        uuid,
+        text("cluster"),
+        time("time"),
+        json.has("bucket")
+            ? new DumpHeader.DumpedBucket(
+                text("bucket"),
+                text("endpoint"),
+                text("region"),
+                text("addressing_style").equals("virtual"))
+            : null,
+        (int) number("trash_seconds", Integer.MAX_VALUE),
+        (int) number("next_session", Integer.MAX_VALUE),
+        json.has("release") ? matching(json.path("release"), "release", TOKEN) : null);
+  }
+
+  DumpTotals totals() {
+    return new DumpTotals(
+        number("lines", Long.MAX_VALUE),
+        number("inodes", Long.MAX_VALUE),
+        number("directories", Long.MAX_VALUE),
+        number("files", Long.MAX_VALUE),
+        number("length_bytes", Long.MAX_VALUE),
+        text("sha256"));
+  }
+
+  DumpEntry entry() {
+    String type = text("type");
+    return switch (type) {
+      case "link" -> new DumpEntry.HardLinkEntry(bytes("path"), bytes("target"));
+      case "xattr" -> new DumpEntry.XattrEntry(bytes("path"), bytes("name"), bytes("value"));
+      case "extents" -> new DumpEntry.ExtentsEntry(bytes("path"), pieces());
+      default -> {
+        FileType known = DumpTextCodec.type(type);
+        if (known == null) {
+          throw invalidValue("type");
+        }
+        yield new DumpEntry.InodeEntry(bytes("path"), inode(known));
+      }
+    };
+  }
+
+  private Inode inode(FileType type) {
+    Inode.Builder inode =
+        Inode.newBuilder()
+            .setType(type)
+            .setMode(Integer.parseInt(matching(json.path("mode"), "mode", MODE), 8))
+            .setUid((int) number("uid", UNSIGNED_MAX))
+            .setGid((int) number("gid", UNSIGNED_MAX))
+            .setAtime(time("atime"))
+            .setMtime(time("mtime"))
+            .setCtime(time("ctime"))
+            .setNlink(json.has("links") ? (int) number("links", Integer.MAX_VALUE) : 1)
+            .setRdev(json.has("rdev") ? (int) number("rdev", UNSIGNED_MAX) : 0);
+    if (type == FileType.REGULAR) {
+      inode.setLength(number("length_bytes", ChunkLayout.FILE_BYTES_MAX));
+    }
+    if (type == FileType.SYMLINK) {
+      inode.setSymlinkTarget(bytes("target"));
+    }
+    InodeExtras extras = extras();
+    return (extras.getSerializedSize() == 0 ? inode : inode.setExtras(extras)).build();
+  }
+
+  private InodeExtras extras() {
+    InodeExtras.Builder extras =
+        InodeExtras.newBuilder()
+            .setAcl(base64("acl"))
+            .setDefaultAcl(base64("default_acl"))
+            .setCapability(base64("capability"));
+    if (json.has("quota_bytes") || json.has("quota_inodes")) {
+      extras
+          .getQuotaBuilder()
+          .setBytesMax(number("quota_bytes", Long.MAX_VALUE))
+          .setInodesMax(number("quota_inodes", Long.MAX_VALUE));
+    }
+    for (JsonNode span : json.path("promised")) {
+      long begin = number(span.path(0), "promised", ChunkLayout.FILE_BYTES_MAX);
+      long length = number(span.path(1), "promised", ChunkLayout.FILE_BYTES_MAX - begin);
+      extras.addPromisedBuilder().setBegin(begin).setEnd(begin + length);
+    }
+    return extras.build();
+  }
+
+  private List<DumpEntry.ChunkExtent> pieces() {
+    String key = "extents";
+    List<DumpEntry.ChunkExtent> pieces = new ArrayList<>();
+    for (JsonNode piece : json.path(key)) {
+      long offset = number(piece.path(0), key, ChunkLayout.FILE_BYTES_MAX);
+      int chunkOffset = ChunkLayout.chunkOffset(offset);
+      int length = (int) number(piece.path(1), key, ChunkLayout.CHUNK_BYTES - chunkOffset);
+      long slice = HexFormat.fromHexDigitsToLong(matching(piece.path(2), key, SLICE));
+      int sliceLength = (int) number(piece.path(4), key, ChunkLayout.CHUNK_BYTES);
+      int sliceOffset = (int) number(piece.path(3), key, sliceLength - length);
+      if (length == 0 || slice == 0) {
+        throw invalidValue(key);
+      }
+      Extent.Builder extent =
+          Extent.newBuilder()
+              .setChunkOffset(chunkOffset)
+              .setLength(length)
+              .setSlice(slice)
+              .setSliceOffset(sliceOffset)
+              .setSliceLength(sliceLength);
+      pieces.add(new DumpEntry.ChunkExtent(ChunkLayout.chunkIndex(offset), extent.build()));
+    }
+    if (pieces.isEmpty() || pieces.size() > DumpEntry.ExtentsEntry.PIECES_MAX) {
+      throw invalidValue(key);
+    }
+    return pieces;
+  }
+
+  private String text(String key) {
+    JsonNode value = json.path(key);
+    if (!value.isString()) {
+      throw invalidValue(key);
+    }
+    return value.stringValue();
+  }
+
+  private static String matching(JsonNode value, String key, Pattern form) {
+    if (!value.isString() || !form.matcher(value.stringValue()).matches()) {
+      throw invalidValue(key);
+    }
+    return value.stringValue();
+  }
+
+  private ByteString bytes(String key) {
+    return DumpTextCodec.bytes(text(key));
+  }
+
+  /** Decodes a base64 value; empty if the key is absent. */
+  private ByteString base64(String key) {
+    try {
+      return json.has(key)
+          ? ByteString.copyFrom(Base64.getDecoder().decode(text(key)))
+          : ByteString.EMPTY;
+    } catch (IllegalArgumentException e) {
+      throw new IllegalArgumentException("'" + key + "' is not valid base64", e);
+    }
+  }
+
+  private Timestamp time(String key) {
+    Timestamp time = DumpTextCodec.time(text(key));
+    if (time == null) {
+      throw invalidValue(key);
+    }
+    return time;
+  }
+
+  private long number(String key, long max) {
+    return number(json.path(key), key, max);
+  }
+
+  private static long number(JsonNode value, String key, long max) {
+    if (!(value.isInt() || value.isLong()) || value.longValue() < 0 || value.longValue() > max) {
+      throw invalidValue(key);
+    }
+    return value.longValue();
+  }
+
+  private static IllegalArgumentException invalidValue(String key) {
+    return new IllegalArgumentException("'" + key + "' is missing or has no valid value");
+  }
+}

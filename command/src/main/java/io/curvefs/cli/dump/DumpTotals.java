@@ -1,0 +1,67 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.proto.FileType;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.HexFormat;
+
+/**
+ * The trailer of a dump.
+ *
+ * @param lines the number of lines before the trailer
+ * @param inodes inodes of all types, each counted once regardless of hard links
+ * @param files regular files
+ * @param lengthBytes the sum of their lengths, capped at {@link Long#MAX_VALUE}
+ * @param sha256 the digest of the preceding lines, each followed by a line feed
+ */
+public record DumpTotals(
+    long lines, long inodes, long directories, long files, long lengthBytes, String sha256) {
+
+  /** Accumulates the totals of the lines written or read. Not thread-safe. */
+  static final class TotalsAccumulator {
+    private final MessageDigest digest = newDigest();
+    private long lines;
+    private long inodes;
+    private long directories;
+    private long files;
+    private long lengthBytes;
+
+    /**
+     * Adds a line to the digest.
+     *
+     * @param line the text without its terminator
+     */
+    void add(String line) {
+      digest.update(line.getBytes(StandardCharsets.UTF_8));
+      digest.update((byte) '\n');
+      lines++;
+    }
+
+    void add(DumpEntry entry) {
+      if (entry instanceof DumpEntry.InodeEntry node) {
+        inodes++;
+        if (node.inode().getType() == FileType.DIRECTORY) {
+          directories++;
+        } else if (node.inode().getType() == FileType.REGULAR) {
+          files++;
+          lengthBytes += Math.min(node.inode().getLength(), Long.MAX_VALUE - lengthBytes);
+        }
+      }
+    }
+
+    /** Returns the totals. Call only once. */
+    DumpTotals totals() {
+      String sha256 = HexFormat.of().formatHex(digest.digest());
+      return new DumpTotals(lines, inodes, directories, files, lengthBytes, sha256);
+    }
+
+    private static MessageDigest newDigest() {
+      try {
+        return MessageDigest.getInstance("SHA-256");
+      } catch (NoSuchAlgorithmException e) {
+        throw new IllegalStateException("every Java has SHA-256", e);
+      }
+    }
+  }
+}

@@ -1,0 +1,229 @@
+package io.curvefs.cli.dump;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.posix.Acl;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import java.io.BufferedOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
+import java.util.Base64;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.StringJoiner;
+
+/**
+ * Writes the lines of a dump. Generates the JSON itself, so the same tree yields the same bytes
+ * regardless of library versions. Not thread-safe.
+ */
+public final class DumpWriter {
+  private static final int BUFFER_BYTES = 1 << 16;
+  private static final HexFormat HEX = HexFormat.of();
+
+  private final OutputStream out;
+  private final DumpTotals.TotalsAccumulator counter = new DumpTotals.TotalsAccumulator();
+
+  /**
+   * Writes the header line.
+   *
+   * @param out the output, which the caller must close
+   */
+  public DumpWriter(OutputStream out, DumpHeader header) throws IOException {
+    this.out = new BufferedOutputStream(out, BUFFER_BYTES);
+    JsonLineBuilder line =
+        new JsonLineBuilder("curvefs_dump")
+            .raw("version", DumpHeader.VERSION)
+            .text("name", header.name())
+            .text("uuid", header.uuid())
+            .text("cluster", header.cluster())
+            .text("time", DumpTextCodec.of(header.time()));
+    DumpHeader.DumpedBucket bucket = header.bucket();
+    if (bucket != null) {
+      line.text("bucket", bucket.name())
+          .text("endpoint", bucket.endpoint())
+          .text("region", bucket.region())
+          .text("addressing_style", bucket.virtualHost() ? "virtual" : "path");
+    }
+    line.raw("trash_seconds", header.trashSeconds()).raw("next_session", header.nextSession());
+    if (header.release() != null) {
+      line.text("release", header.release());
+    }
+    counter.add(write(line));
+  }
+
+  public void add(DumpEntry entry) throws IOException {
+    counter.add(write(line(entry)));
+    counter.add(entry);
+  }
+
+  /** Writes the trailer and flushes the output. */
+  public DumpTotals end() throws IOException {
+    DumpTotals totals = counter.totals();
+    write(
+        new JsonLineBuilder("end")
+            .raw("lines", totals.lines())
+            .raw("inodes", totals.inodes())
+            .raw("directories", totals.directories())
+            .raw("files", totals.files())
+            .raw("length_bytes", totals.lengthBytes())
+            .text("sha256", totals.sha256()));
+    out.flush();
+    return totals;
+  }
+
+  @CanIgnoreReturnValue
+  private String write(JsonLineBuilder line) throws IOException {
+    String text = line.json + "}";
+    out.write(text.getBytes(StandardCharsets.UTF_8));
+    out.write('\n');
+    return text;
+  }
+
+  private static JsonLineBuilder line(DumpEntry entry) {
+    if (entry instanceof DumpEntry.InodeEntry node) {
+      return node(node.path(), node.inode());
+    }
+    if (entry instanceof DumpEntry.HardLinkEntry link) {
+      return new JsonLineBuilder("link").bytes("path", link.path()).bytes("target", link.target());
+    }
+    if (entry instanceof DumpEntry.XattrEntry xattr) {
+      return new JsonLineBuilder("xattr")
+          .bytes("path", xattr.path())
+          .bytes("name", xattr.name())
+          .bytes("value", xattr.value());
+    }
+    return new JsonLineBuilder("extents")
+        .bytes("path", entry.path())
+        .raw("extents", pieces(((DumpEntry.ExtentsEntry) entry).pieces()));
+  }
+
+  private static JsonLineBuilder node(ByteString path, Inode inode) {
+    String octal = Integer.toOctalString(inode.getMode());
+    JsonLineBuilder line =
+        new JsonLineBuilder(DumpTextCodec.of(inode.getType()))
+            .bytes("path", path)
+            .text("mode", "0".repeat(Math.max(0, 4 - octal.length())) + octal)
+            .raw("uid", Integer.toUnsignedLong(inode.getUid()))
+            .raw("gid", Integer.toUnsignedLong(inode.getGid()))
+            .text("atime", DumpTextCodec.of(inode.getAtime()))
+            .text("mtime", DumpTextCodec.of(inode.getMtime()))
+            .text("ctime", DumpTextCodec.of(inode.getCtime()));
+    if (inode.getType() != FileType.DIRECTORY && inode.getNlink() > 1) {
+      line.raw("links", inode.getNlink());
+    }
+    if (inode.getType() == FileType.REGULAR) {
+      line.raw("length_bytes", inode.getLength());
+    }
+    if (inode.getType() == FileType.SYMLINK) {
+      line.bytes("target", inode.getSymlinkTarget());
+    }
+    if (inode.getRdev() != 0) {
+      line.raw("rdev", Integer.toUnsignedLong(inode.getRdev()));
+    }
+    addExtras(line, inode.getExtras(), inode.getMode());
+    return line;
+  }
+
+  private static void addExtras(JsonLineBuilder line, InodeExtras extras, int mode) {
+    if (!extras.getAcl().isEmpty()) {
+      line.base64("acl", new Acl(extras.getAcl()).withMode(mode).bytes());
+    }
+    if (!extras.getDefaultAcl().isEmpty()) {
+      line.base64("default_acl", extras.getDefaultAcl());
+    }
+    if (!extras.getCapability().isEmpty()) {
+      line.base64("capability", extras.getCapability());
+    }
+    if (extras.hasQuota()) {
+      line.raw("quota_bytes", extras.getQuota().getBytesMax())
+          .raw("quota_inodes", extras.getQuota().getInodesMax());
+    }
+    if (extras.getPromisedCount() > 0) {
+      StringJoiner spans = new StringJoiner(",", "[", "]");
+      extras
+          .getPromisedList()
+          .forEach(
+              span ->
+                  spans.add("[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
+      line.raw("promised", spans);
+    }
+  }
+
+  private static StringJoiner pieces(List<DumpEntry.ChunkExtent> pieces) {
+    StringJoiner all = new StringJoiner(",", "[", "]");
+    for (DumpEntry.ChunkExtent piece : pieces) {
+      Extent extent = piece.extent();
+      all.add(
+          new StringJoiner(",", "[", "]")
+              .add(Long.toString(piece.offset()))
+              .add(Integer.toString(extent.getLength()))
+              .add('"' + HEX.toHexDigits(extent.getSlice()) + '"')
+              .add(Integer.toString(extent.getSliceOffset()))
+              .add(Integer.toString(extent.getSliceLength()))
+              .toString());
+    }
+    return all;
+  }
+
+  /** A JSON object without its closing brace. */
+  private static final class JsonLineBuilder {
+    final StringBuilder json = new StringBuilder(256);
+
+    JsonLineBuilder(String type) {
+      json.append("{\"type\":\"").append(type).append('"');
+    }
+
+    /**
+     * Appends a member without quoting.
+     *
+     * @param value an object whose string form is valid JSON
+     */
+    @CanIgnoreReturnValue
+    JsonLineBuilder raw(String key, Object value) {
+      json.append(",\"").append(key).append("\":").append(value);
+      return this;
+    }
+
+    @CanIgnoreReturnValue
+    JsonLineBuilder bytes(String key, ByteString value) {
+      return text(key, DumpTextCodec.of(value));
+    }
+
+    void base64(String key, ByteString value) {
+      text(key, Base64.getEncoder().encodeToString(value.toByteArray()));
+    }
+
+    @CanIgnoreReturnValue
+    JsonLineBuilder text(String key, String value) {
+      raw(key, '"');
+      for (int i = 0; i < value.length(); ) {
+        int point = value.codePointAt(i);
+        i += Character.charCount(point);
+        if (point == '"' || point == '\\') {
+          json.append('\\').append((char) point);
+        } else if (isUnsafe(point)) {
+          json.append("\\u").append(HEX.toHexDigits((char) point));
+        } else {
+          json.appendCodePoint(point);
+        }
+      }
+      json.append('"');
+      return this;
+    }
+
+    /**
+     * Returns whether a character must be escaped: control characters, line separators, and
+     * surrogates, which UTF-8 cannot encode.
+     */
+    private static boolean isUnsafe(int point) {
+      return Character.isISOControl(point)
+          || point == 0x2028
+          || point == 0x2029
+          || (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE);
+    }
+  }
+}

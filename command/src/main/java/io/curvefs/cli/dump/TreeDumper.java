@@ -1,0 +1,163 @@
+package io.curvefs.cli.dump;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Walks a file system's metadata from the root and writes every reachable inode to a dump. Not
+ * thread-safe.
+ */
+final class TreeDumper {
+  private static final int NAMES_PER_PAGE = 256;
+  private static final int CHUNKS_PER_PAGE = 16;
+
+  private final NamespaceRows rows;
+  private final DumpWriter writer;
+  private final TerminalProgressBar bar;
+  private final Deque<DirectoryCursor> directoryStack = new ArrayDeque<>();
+
+  /** Hard-linked inodes whose remaining links have not been visited yet. */
+  private final Map<Long, PendingLinks> linked = new HashMap<>();
+
+  private long inodes;
+
+  private record PendingLinks(ByteString firstPath, int namesLeft) {}
+
+  TreeDumper(NamespaceRows rows, DumpWriter writer, TerminalProgressBar bar) {
+    this.rows = rows;
+    this.writer = writer;
+    this.bar = bar;
+  }
+
+  void write() throws IOException {
+    write(DumpEntry.ROOT, inode(DumpEntry.ROOT, InodeId.ROOT.value()));
+    while (!directoryStack.isEmpty()) {
+      DirectoryCursor directory = directoryStack.element();
+      DirectoryEntry entry = directory.next();
+      if (entry == null) {
+        directoryStack.pop();
+      } else {
+        ByteString path = DumpEntry.childPath(directory.path, entry.getName());
+        write(
+            path,
+            entry.getInode().isEmpty()
+                ? inode(path, entry.getDentry().getChild())
+                : Inode.parseFrom(entry.getInode()));
+      }
+    }
+  }
+
+  private Inode inode(ByteString path, long id) throws IOException {
+    Inode inode = rows.inode(new InodeId(id));
+    if (inode == null) {
+      throw new IOException(
+          ("%s refers to inode %d, which does not exist on any metaserver: 'curvefs backup'"
+                  + " saves the metadata as it is")
+              .formatted(FileNameCodec.of(path.toByteArray()), id));
+    }
+    return inode;
+  }
+
+  private void write(ByteString path, Inode inode) throws IOException {
+    PendingLinks known = linked.remove(inode.getId());
+    if (known != null) {
+      trackLinks(inode, new PendingLinks(known.firstPath, known.namesLeft - 1));
+      writer.add(new DumpEntry.HardLinkEntry(path, known.firstPath));
+      return;
+    }
+    InodeId id = new InodeId(inode.getId());
+    writer.add(new DumpEntry.InodeEntry(path, inode));
+    if (inode.getType() == FileType.REGULAR) {
+      writeExtents(path, inode);
+    }
+    for (ByteString name : rows.xattrNames(id)) {
+      byte[] value = Objects.requireNonNull(rows.xattr(id, name));
+      writer.add(new DumpEntry.XattrEntry(path, name, ByteString.copyFrom(value)));
+    }
+    if (inode.getType() == FileType.DIRECTORY) {
+      directoryStack.push(new DirectoryCursor(path, id));
+    } else {
+      trackLinks(inode, new PendingLinks(path, inode.getNlink() - 1));
+    }
+    bar.show(++inodes, "inodes");
+  }
+
+  private void trackLinks(Inode inode, PendingLinks names) {
+    if (names.namesLeft > 0) {
+      linked.put(inode.getId(), names);
+    }
+  }
+
+  /**
+   * Writes only the visible extents, because the objects of overwritten data may be deleted at any
+   * time.
+   */
+  private void writeExtents(ByteString path, Inode inode) throws IOException {
+    List<DumpEntry.ChunkExtent> pieces = new ArrayList<>();
+    // ignore pending truncations, so that only the last page is short
+    Inode uncut = inode.toBuilder().clearCuts().build();
+    int chunks = ChunkLayout.chunkCount(inode.getLength());
+    for (int next = 0; next < chunks; ) {
+      List<NamespaceRows.IndexedChunk> page = rows.chunksFrom(uncut, next, CHUNKS_PER_PAGE);
+      for (NamespaceRows.IndexedChunk row : page) {
+        if (inode.getCutsCount() > 0 && rows.chunk(inode, row.index()) == null) {
+          continue;
+        }
+        long bytesLeft = inode.getLength() - (long) row.index() * ChunkLayout.CHUNK_BYTES;
+        int end = (int) Math.max(0, Math.min(ChunkLayout.CHUNK_BYTES, bytesLeft));
+        for (Extent extent : ExtentOverlay.of(row.chunk().getExtentsList()).extentsIn(0, end)) {
+          pieces.add(new DumpEntry.ChunkExtent(row.index(), extent));
+          if (pieces.size() == DumpEntry.ExtentsEntry.PIECES_MAX) {
+            writer.add(new DumpEntry.ExtentsEntry(path, pieces));
+            pieces.clear();
+          }
+        }
+      }
+      next = page.size() < CHUNKS_PER_PAGE ? chunks : page.get(page.size() - 1).index() + 1;
+    }
+    if (!pieces.isEmpty()) {
+      writer.add(new DumpEntry.ExtentsEntry(path, pieces));
+    }
+  }
+
+  /** A cursor over a directory whose entries have not all been written yet. */
+  private final class DirectoryCursor {
+    final ByteString path;
+    private final InodeId id;
+    private final Deque<DirectoryEntry> page = new ArrayDeque<>();
+    private ByteString after = ByteString.EMPTY;
+    private boolean isLastPage;
+
+    DirectoryCursor(ByteString path, InodeId id) {
+      this.path = path;
+      this.id = id;
+    }
+
+    @Nullable DirectoryEntry next() {
+      if (page.isEmpty() && !isLastPage) {
+        page.addAll(rows.list(id, after, NAMES_PER_PAGE));
+        isLastPage = page.size() < NAMES_PER_PAGE;
+        after = isLastPage ? after : page.getLast().getName();
+      }
+      return page.poll();
+    }
+  }
+}

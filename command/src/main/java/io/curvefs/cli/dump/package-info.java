@@ -1,0 +1,8 @@
+/**
+ * The {@code dump} and {@code load} commands, and the text format in which they store the metadata
+ * of one file system.
+ */
+@NullMarked
+package io.curvefs.cli.dump;
+
+import org.jspecify.annotations.NullMarked;

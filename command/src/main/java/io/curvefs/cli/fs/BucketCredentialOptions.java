@@ -1,0 +1,38 @@
+package io.curvefs.cli.fs;
+
+import picocli.CommandLine.Option;
+
+/** Command-line options for a bucket's credentials. */
+public final class BucketCredentialOptions {
+  @Option(
+      names = "--access-key",
+      paramLabel = "KEY",
+      defaultValue = "",
+      description =
+          "Access key for the bucket. If empty, each process uses the AWS credential chain.")
+  private String access;
+
+  @Option(
+      names = "--secret-key",
+      paramLabel = "KEY",
+      defaultValue = "${env:CURVEFS_SECRET_KEY:-}",
+      description =
+          "Secret key for the bucket. Prefer $CURVEFS_SECRET_KEY: other users can see the"
+              + " command line.")
+  private String secret;
+
+  public String access() {
+    return access;
+  }
+
+  public String secret() {
+    return secret;
+  }
+
+  public void requirePair() {
+    if (access.isEmpty() != secret.isEmpty()) {
+      throw new IllegalArgumentException(
+          "give both --access-key and --secret-key, or neither to use the AWS credential chain");
+    }
+  }
+}

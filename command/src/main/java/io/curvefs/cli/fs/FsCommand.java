@@ -1,0 +1,17 @@
+package io.curvefs.cli.fs;
+
+import picocli.CommandLine.Command;
+
+/** Parent of the commands that manage a cluster's file systems. */
+@Command(
+    name = "fs",
+    description = "Create, list, inspect, configure and delete file systems.",
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {
+      FsCreateCommand.class,
+      FsListCommand.class,
+      FsInfoCommand.class,
+      FsSetCommand.class,
+      FsDeleteCommand.class
+    })
+public final class FsCommand {}

@@ -1,0 +1,123 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.volume.VolumeCreateOptions;
+import io.curvefs.cli.volume.VolumeProvisioner;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.ObjectStoreConfig;
+import java.io.IOException;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** Creates a file system in a bucket or on volumes. */
+@Command(
+    name = "create",
+    description = {
+      "Create a file system that stores its data in an S3 bucket (--bucket) or on"
+          + " volumes (--volume).",
+      "The cluster stores the keys given here and passes them to mounts. Without keys,"
+          + " each process uses its own AWS credential chain (environment, profile, role).",
+      "Volumes are block devices that every host can open; a header is written to each."
+    })
+final class FsCreateCommand extends FileSystemCommand {
+  @Option(
+      names = "--bucket",
+      paramLabel = "BUCKET",
+      description = "S3 bucket that stores the file data.")
+  private @Nullable String bucket;
+
+  @Option(
+      names = "--endpoint",
+      paramLabel = "URL",
+      defaultValue = "",
+      description = "S3 endpoint. Default: the AWS endpoint of the region")
+  private String endpoint;
+
+  @Option(
+      names = "--region",
+      paramLabel = "REGION",
+      defaultValue = "us-east-1",
+      description = "S3 region. Default: ${DEFAULT-VALUE}")
+  private String region;
+
+  @Mixin private BucketAddressing addressing;
+
+  @Mixin private BucketCredentialOptions keys;
+
+  @Option(
+      names = "--cache-cluster",
+      paramLabel = "NAME",
+      defaultValue = "",
+      description = "Cache cluster for its mounts; see 'curvefs cachecluster'.")
+  private String cacheCluster;
+
+  @Option(
+      names = "--trash",
+      paramLabel = "TIME",
+      defaultValue = TimeSpan.OFF,
+      description =
+          "How long deleted files stay in the trash, such as 7d or 12h; see 'curvefs"
+              + " trash'. Default: off")
+  private String trash;
+
+  @ArgGroup(exclusive = false)
+  private @Nullable VolumeCreateOptions onVolumes;
+
+  @Override
+  public Integer call() throws IOException {
+    if ((bucket == null) == (onVolumes == null)) {
+      throw new IllegalArgumentException(
+          "no storage given for '" + name + "': pass either --bucket or --volume");
+    }
+    CreateFsRequest.Builder request =
+        CreateFsRequest.newBuilder()
+            .setName(name)
+            .setCacheCluster(cacheCluster)
+            .setTrashSeconds(TimeSpan.secondsOrOff("--trash", trash));
+    try (AdminClient client = connect()) {
+      if (onVolumes != null) {
+        System.out.println(VolumeProvisioner.create(client, request, onVolumes));
+      } else if (bucket != null) {
+        createInBucket(client, request, bucket);
+      }
+    }
+    return 0;
+  }
+
+  private void createInBucket(AdminClient client, CreateFsRequest.Builder request, String named)
+      throws IOException {
+    keys.requirePair();
+    S3Credentials credentials =
+        keys.access().isEmpty()
+            ? S3Credentials.defaultChain()
+            : S3Credentials.of(keys.access(), keys.secret());
+    Boolean virtualHost = addressing.virtualHost();
+    S3Location checked =
+        new S3Location(named, endpoint, region, credentials, Boolean.TRUE.equals(virtualHost));
+    ObjectStoreConfig.Builder store =
+        ObjectStoreConfig.newBuilder()
+            .setBucket(checked.bucket())
+            .setEndpoint(checked.endpoint())
+            .setRegion(checked.region())
+            .setAccessKey(keys.access())
+            .setSecretKey(keys.secret());
+    if (virtualHost != null) {
+      store.setVirtualHost(virtualHost);
+    }
+    client.callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setCreateFs(request.setUuid(UUID.randomUUID().toString()).setObjectStore(store)),
+        CommandTimeouts.LONG);
+    System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
+  }
+}

@@ -1,0 +1,94 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.volume.VolumeProvisioner;
+import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.DeleteFsRequest;
+import io.curvefs.proto.FileSystem;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.Charset;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Deletes a file system, once its name is confirmed. */
+@Command(
+    name = "delete",
+    description = {
+      "Delete a file system and all its files. Its objects are deleted in the background.",
+      "Objects that it has released ('curvefs dump --release'), and those of an"
+          + " unfinished load, are kept.",
+      "Its volumes are discarded and their headers wiped, so the devices can be reused."
+    })
+final class FsDeleteCommand extends FileSystemCommand {
+  @Option(names = "--yes", description = "Do not ask for confirmation.")
+  private boolean yes;
+
+  @Option(
+      names = "--keep-objects",
+      description =
+          "Keep its objects in the bucket, so that 'curvefs load' can use them with a dump.")
+  private boolean keepObjects;
+
+  @Override
+  public Integer call() throws IOException {
+    if (!yes && !name.equals(promptForName())) {
+      throw new IOException("not deleted: the name was not confirmed; in scripts, use --yes");
+    }
+    try (AdminClient client = connect()) {
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+      if (parked != null || keepObjects) {
+        deleteWithoutObjects(client, fileSystem, parked);
+        return 0;
+      }
+      CoordinateRequest.Builder request =
+          CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));
+      Duration writes =
+          Duration.ofMillis(
+              client.callCoordinator(request, CommandTimeouts.LONG).getWritesMillis());
+      System.out.println(
+          "'"
+              + name
+              + "' is being deleted; 'curvefs fs list' shows it until "
+              + (fileSystem.hasVolumeStorage()
+                  ? "its metadata is deleted"
+                  : "its objects are deleted"));
+      if (!writes.isZero()) {
+        System.out.println(
+            "waiting %d s before wiping its volumes: a lost mount may still write to"
+                    .formatted(writes.toSeconds() + 1)
+                + " them. If this is interrupted, 'curvefs fs create --force' can still reuse them");
+        ChildProcesses.pause(writes.toMillis());
+      }
+      return VolumeProvisioner.wipe(fileSystem) ? 0 : 1;
+    }
+  }
+
+  private void deleteWithoutObjects(
+      AdminClient client, FileSystem fileSystem, @Nullable DetachedBucketName parked)
+      throws IOException {
+    ObjectOwnershipClient ownership = new ObjectOwnershipClient(client, name);
+    DetachedBucketName left = parked == null ? ownership.release(fileSystem) : parked;
+    ownership.delete(left);
+    System.out.printf(
+        "'%s' is being deleted; its objects stay in bucket %s, below %s%n",
+        name, left.bucket(), ObjectKeys.prefix(fileSystem.getUuid()));
+  }
+
+  private @Nullable String promptForName() throws IOException {
+    System.err.printf(
+        "Everything in '%s' will be lost%s. Type its name to confirm: ",
+        name, keepObjects ? " except its objects" : "");
+    return new BufferedReader(new InputStreamReader(System.in, Charset.defaultCharset()))
+        .readLine();
+  }
+}

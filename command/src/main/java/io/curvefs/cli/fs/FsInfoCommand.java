@@ -1,0 +1,83 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.TrashedBytes;
+import java.io.IOException;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Shows one file system, its trash and its mounts. */
+@Command(name = "info", description = "Show a file system's settings and mounts.")
+final class FsInfoCommand extends FileSystemCommand {
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    FileSystemStatus status =
+        FileSystemStatusReport.fetch(this, name, CommandTimeouts.SHORT_TIMEOUT).get(0);
+    JsonObject described = FileSystemStatusReport.describe(status);
+    addTrash(described, status.getFileSystem());
+    if (json) {
+      JsonOutput.print(described);
+      return 0;
+    }
+    described.forEach(
+        (key, value) -> {
+          if (!(value instanceof List) && !value.equals("")) {
+            System.out.printf("%-18s %s%n", key, value);
+          }
+        });
+    for (Session session : status.getSessionsList()) {
+      System.out.printf(
+          "%-18s %s:%s (pid %d%s)%n",
+          "mounted",
+          TerminalEscaper.escape(session.getHost()),
+          TerminalEscaper.escape(session.getMountPoint()),
+          session.getPid(),
+          session.getReadOnly() ? ", read-only" : "");
+    }
+    return 0;
+  }
+
+  /**
+   * Adds the size of the trash. A failure is only reported, since the other information is still
+   * useful.
+   */
+  private void addTrash(JsonObject described, FileSystem fileSystem) {
+    if (fileSystem.getTrashSeconds() == 0) {
+      return;
+    }
+    long inodes = 0;
+    long bytes = 0;
+    try (AdminClient client = connect()) {
+      Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
+      ReadRequest.Builder usage =
+          ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
+      for (ReadReply reply :
+          client.readAll(routing, usage, CommandTimeouts.SHORT_TIMEOUT).values()) {
+        inodes += reply.getTrashedInodes();
+        bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
+      }
+    } catch (IOException e) {
+      System.err.println("curvefs: cannot determine the size of the trash: " + e.getMessage());
+      return;
+    }
+    described.put("trash_inodes", inodes);
+    described.put("trash_bytes", bytes);
+  }
+}

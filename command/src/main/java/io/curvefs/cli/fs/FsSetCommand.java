@@ -1,0 +1,120 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.PutVolumesRequest;
+import io.curvefs.proto.SetBucketKeysRequest;
+import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.SetTrashRequest;
+import java.io.IOException;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Changes one setting of a file system. */
+@Command(name = "set", description = "Change a file system's settings while it is in use.")
+final class FsSetCommand extends FileSystemCommand {
+  @ArgGroup(exclusive = true, multiplicity = "1")
+  private SettingOptions setting = new SettingOptions();
+
+  /** Mutually exclusive options: one setting per invocation. */
+  static final class SettingOptions {
+    @Option(
+        names = "--trash",
+        paramLabel = "TIME|off",
+        description = {
+          "How long deleted files stay in the trash, such as 7d or 12h. Also applies to"
+              + " files already in the trash; 'off' empties it immediately."
+        })
+    private @Nullable String trash;
+
+    @Option(
+        names = "--quarantine",
+        paramLabel = "SECONDS",
+        description =
+            "Increase the quarantine period of freed space on volumes; see 'curvefs fs"
+                + " create --help'.")
+    private @Nullable Integer quarantineSeconds;
+
+    @ArgGroup(exclusive = false, multiplicity = "1")
+    private @Nullable BucketUpdateOptions bucket;
+  }
+
+  @Override
+  public Integer call() throws IOException {
+    BucketUpdateOptions bucket = setting.bucket;
+    BucketCredentialOptions keysAlone = bucket == null ? null : bucket.credentialsIfOnlyChange();
+    if (keysAlone != null) {
+      setKeys(keysAlone);
+    } else if (bucket != null) {
+      setBucket(bucket.request());
+    }
+    if (setting.trash != null) {
+      setTrash(setting.trash);
+    }
+    if (setting.quarantineSeconds != null) {
+      setQuarantine(setting.quarantineSeconds);
+    }
+    return 0;
+  }
+
+  private void setBucket(SetBucketRequest.Builder request) throws IOException {
+    try (AdminClient client = connect()) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
+          CommandTimeouts.LONG);
+      System.out.println(
+          "the objects of '"
+              + name
+              + "' are now at "
+              + FileSystemStatusReport.bucket(
+                  client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem())
+              + "; mounts and metaservers switch within seconds");
+    }
+  }
+
+  private void setKeys(BucketCredentialOptions keys) throws IOException {
+    keys.requirePair();
+    SetBucketKeysRequest.Builder request =
+        SetBucketKeysRequest.newBuilder()
+            .setFileSystem(name)
+            .setAccessKey(keys.access())
+            .setSecretKey(keys.secret());
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
+    System.out.println(
+        "'" + name + "' has new keys for its bucket; mounts use them within seconds");
+  }
+
+  private void setQuarantine(int seconds) throws IOException {
+    if (seconds < 1) {
+      throw new IllegalArgumentException("option --quarantine must be above 0");
+    }
+    PutVolumesRequest.Builder request =
+        PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
+    System.out.printf(
+        "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
+        name, seconds);
+  }
+
+  private void setTrash(String trash) throws IOException {
+    int seconds = TimeSpan.secondsOrOff("--trash", trash);
+    SetTrashRequest.Builder request =
+        SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT_TIMEOUT);
+    System.out.println(
+        seconds == 0
+            ? "the trash of '"
+                + name
+                + "' is off: deletions are permanent, and the trash is being emptied"
+            : "'" + name + "' keeps deleted files for " + TimeSpan.text(seconds));
+  }
+}

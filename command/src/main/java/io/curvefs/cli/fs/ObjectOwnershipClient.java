@@ -1,0 +1,161 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.DeleteFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SetBucketRequest;
+import java.io.IOException;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+
+/** Sends the requests by which a file system releases or takes ownership of its objects. */
+public final class ObjectOwnershipClient {
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
+
+  /** Longer than it takes the session of a killed command to expire. */
+  private static final Duration SESSION_END_MAX = Duration.ofSeconds(40);
+
+  private static final Duration DELETION_MAX = Duration.ofMinutes(10);
+
+  private final AdminClient client;
+  private final String name;
+
+  public ObjectOwnershipClient(AdminClient client, String name) {
+    this.client = client;
+    this.name = name;
+  }
+
+  /** Releases ownership of the objects. Rejected while the file system is mounted. */
+  public DetachedBucketName release(FileSystem fileSystem) throws IOException {
+    if (fileSystem.hasVolumeStorage()) {
+      throw new IOException(
+          ("file system '%s' is on volumes and has no objects: migrate it with 'curvefs"
+                  + " backup' and 'curvefs restore'")
+              .formatted(name));
+    }
+    DetachedBucketName parked =
+        DetachedBucketName.withNewToken(
+            DetachedBucketName.Reason.RELEASED, fileSystem.getObjectStore().getBucket());
+    sendDetach(
+        CoordinateRequest.newBuilder()
+            .setSetBucket(
+                SetBucketRequest.newBuilder().setFileSystem(name).setBucket(parked.text())),
+        parked);
+    return parked;
+  }
+
+  /**
+   * Creates an empty file system for objects that are already in the bucket, without owning them.
+   */
+  public DetachedBucketName create(CreateFsRequest.Builder request) throws IOException {
+    DetachedBucketName parked =
+        DetachedBucketName.withNewToken(
+            DetachedBucketName.Reason.LOADING, request.getObjectStore().getBucket());
+    request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
+    sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
+    return parked;
+  }
+
+  private void sendDetach(CoordinateRequest.Builder request, DetachedBucketName parked)
+      throws IOException {
+    try {
+      client.callCoordinator(request, CommandTimeouts.LONG);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.BAD_OBJECT_STORE
+          && String.valueOf(e.getMessage()).contains(parked.text())) {
+        throw tooOld(e);
+      }
+      throw e;
+    }
+  }
+
+  public static IOException tooOld(@Nullable Throwable cause) {
+    return new IOException(
+        "the metaservers run an older version: upgrade all of them first", cause);
+  }
+
+  /**
+   * Takes ownership. The file system can then be mounted, and deletes objects that its files no
+   * longer reference.
+   */
+  public void takeOwnership(
+      DetachedBucketName parked, FileSystem fileSystem, ObjectStoreConfig store)
+      throws IOException {
+    SetBucketRequest.Builder request =
+        SetBucketRequest.newBuilder()
+            .setFileSystem(parked.address(name))
+            .setBucket(store.getBucket())
+            .setEndpoint(store.getEndpoint())
+            .setRegion(store.getRegion())
+            .setAccessKey(store.getAccessKey())
+            .setSecretKey(store.getSecretKey())
+            .setVirtualHost(store.getVirtualHost());
+    try {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetBucket(request), CommandTimeouts.LONG);
+    } catch (StatusException e) {
+      FileSystemStatus now =
+          e.errorCode() == ErrorCode.WRONG_STATE ? find(fileSystem.getId()) : null;
+      if (now == null || DetachedBucketName.of(now.getFileSystem()) != null) {
+        throw e;
+      }
+      // The request had succeeded, and was retried because the response was lost.
+    }
+  }
+
+  /**
+   * Deletes the file system only if it is still detached with this marker, so its objects are never
+   * deleted.
+   */
+  void delete(DetachedBucketName parked) throws IOException {
+    client.callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setDeleteFs(DeleteFsRequest.newBuilder().setName(parked.address(name))),
+        CommandTimeouts.LONG);
+  }
+
+  /**
+   * Like {@link #delete}, but first waits for all sessions to end, and returns once the file system
+   * is gone.
+   */
+  public void discard(DetachedBucketName parked, FileSystem fileSystem) throws IOException {
+    long begun = System.nanoTime();
+    for (FileSystemStatus left = find(fileSystem.getId());
+        left != null;
+        left = find(fileSystem.getId())) {
+      Duration waited = Duration.ofNanos(System.nanoTime() - begun);
+      if (left.getSessionsCount() > 0) {
+        if (waited.compareTo(SESSION_END_MAX) > 0) {
+          throw new IOException(
+              "'%s' is in use by '%s' on %s: wait until that has finished"
+                  .formatted(
+                      name, left.getSessions(0).getMountPoint(), left.getSessions(0).getHost()));
+        }
+      } else if (left.getFileSystem().getState() == FileSystem.State.ACTIVE) {
+        delete(parked);
+      } else if (waited.compareTo(DELETION_MAX) > 0) {
+        throw new IOException(
+            "'"
+                + name
+                + "' is still being deleted: try again when 'curvefs fs list' no longer shows it");
+      }
+      InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+    }
+  }
+
+  private @Nullable FileSystemStatus find(int id) throws IOException {
+    return client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT).stream()
+        .filter(status -> status.getFileSystem().getId() == id)
+        .findAny()
+        .orElse(null);
+  }
+}

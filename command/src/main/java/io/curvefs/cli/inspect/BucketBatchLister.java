@@ -1,0 +1,138 @@
+package io.curvefs.cli.inspect;
+
+import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Lists a file system's objects in batches that fit in memory. Comparing them with the metadata
+ * takes one full metadata scan per batch. Not thread-safe.
+ */
+public final class BucketBatchLister {
+  /** About 60 MiB of memory. */
+  public static final int OBJECTS_MAX = 2_000_000;
+
+  public static final int PAGE = 1000;
+
+  private static final int DIRECTORIES = 256;
+  private static final int DIRECTORIES_AHEAD = 8;
+
+  private final ObjectStore store;
+  private final String fsUuid;
+  private final ObjectStoreCallPool threads;
+  private final int objectsMax;
+  private final TaskProgressListener progress;
+  private final Deque<String> prefixes = new ArrayDeque<>();
+  private final Deque<PendingPage> inFlight = new ArrayDeque<>();
+  private String lastKey = "";
+  private long foreign;
+
+  private record PendingPage(String prefix, Future<ObjectListPage> page) {}
+
+  /**
+   * Prepares the listing.
+   *
+   * @param objectsMax a batch ends with the page that reaches this many objects
+   */
+  public BucketBatchLister(
+      ObjectStore store,
+      String fsUuid,
+      ObjectStoreCallPool threads,
+      int objectsMax,
+      TaskProgressListener progress)
+      throws IOException {
+    this.store = store;
+    this.fsUuid = fsUuid;
+    this.threads = threads;
+    this.objectsMax = objectsMax;
+    this.progress = progress;
+    String data = ObjectKeys.data(fsUuid);
+    // Objects are spread evenly: if the first prefix has few, one or two pages hold all of them.
+    if (store.list(data + "00/", null, PAGE / DIRECTORIES).more()) {
+      for (int directory = 0; directory < DIRECTORIES; directory++) {
+        prefixes.add(data + "%02x/".formatted(directory));
+      }
+    } else {
+      prefixes.add(data);
+    }
+  }
+
+  public boolean hasNext() {
+    return !prefixes.isEmpty() || !inFlight.isEmpty();
+  }
+
+  /** Returns the last key listed so far. */
+  public String lastKey() {
+    return lastKey;
+  }
+
+  /** Returns the number of objects seen whose keys are not block keys. */
+  public long foreign() {
+    return foreign;
+  }
+
+  /**
+   * Lists the next batch.
+   *
+   * @param first gives the initial mark of each object
+   */
+  public <M extends Enum<M>> ListedObjects<M> next(
+      Class<M> marks, Function<ObjectListPage.ListedObject, M> first) throws IOException {
+    ListedObjects<M> run = new ListedObjects<>(fsUuid, marks);
+    while (hasNext() && run.size() < objectsMax) {
+      for (ObjectListPage.ListedObject item : nextPage()) {
+        lastKey = item.key();
+        Optional<BlockKey> block = block(fsUuid, item.key());
+        if (block.isPresent()) {
+          run.add(block.get(), item.bytes(), first.apply(item));
+        } else {
+          foreign++;
+        }
+      }
+      progress.show(
+          "listing the bucket", DIRECTORIES - prefixes.size() - inFlight.size(), DIRECTORIES);
+    }
+    return run;
+  }
+
+  /** Parses a key; empty if this file system could not have written it. */
+  static Optional<BlockKey> block(String fsUuid, String key) {
+    return ObjectKeys.parseBlock(key)
+        .filter(block -> block.fsUuid().equals(fsUuid) && ListedObjects.isPossible(block));
+  }
+
+  private List<ObjectListPage.ListedObject> nextPage() throws IOException {
+    while (!prefixes.isEmpty() && inFlight.size() < DIRECTORIES_AHEAD) {
+      inFlight.add(requestPage(prefixes.remove(), null));
+    }
+    PendingPage first = inFlight.remove();
+    ObjectListPage page = ObjectStoreCallPool.await(first.page);
+    if (page.more()) {
+      inFlight.push(requestPage(first.prefix, page.next()));
+    }
+    return page.objects();
+  }
+
+  private PendingPage requestPage(String prefix, @Nullable String after) {
+    return new PendingPage(prefix, threads.submit(() -> store.list(prefix, after, PAGE)));
+  }
+
+  /** Fetches the current state of one object; empty if it does not exist. */
+  public static Optional<ObjectListPage.ListedObject> stat(ObjectStore store, BlockKey block)
+      throws ObjectStoreException {
+    String key = ObjectKeys.block(block);
+    return store.list(key, null, 1).objects().stream()
+        .filter(item -> item.key().equals(key))
+        .findAny();
+  }
+}

@@ -1,0 +1,261 @@
+package io.curvefs.cli.inspect;
+
+import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.BlockExtent;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.space.VolumeLayout;
+import io.curvefs.space.VolumeUri;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+
+/**
+ * The output of {@code info} for an inode: its attributes and the locations of its metadata and
+ * data.
+ */
+final class InodeReport {
+  private static final int VOLUME_SHIFT = 48;
+
+  private final Routing routing;
+  private final InodeWithPaths named;
+  private final Inode inode;
+  private final int group;
+  private final int piecesMax;
+  private final List<ExtentLocation> pieces = new ArrayList<>();
+  private long pieceCount;
+  private long objects;
+  private long storedBytes;
+  private boolean shared;
+
+  /**
+   * A contiguous range of the file.
+   *
+   * @param place an object key or a volume URI
+   * @param placeOffset the offset of the range in that object or volume
+   */
+  private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
+
+  /**
+   * Collects the report.
+   *
+   * @param piecesMax the maximum number of extents to list
+   */
+  InodeReport(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
+      throws IOException {
+    this.named = named;
+    this.inode = named.inode();
+    this.group = reads.groupOf(new InodeId(inode.getId()));
+    this.routing = reads.reader().routing();
+    this.piecesMax = piecesMax;
+    reads.chunks(inode, this::add);
+  }
+
+  private boolean isOnVolumes() {
+    return routing.getFileSystem().hasVolumeStorage();
+  }
+
+  private void add(IndexedChunk indexed) {
+    Chunk chunk = indexed.getChunk();
+    shared |= chunk.getShared();
+    BlockSet.of(chunk.getExtentsList())
+        .forEach(
+            (slice, block, length) -> {
+              objects++;
+              storedBytes += length;
+            });
+    for (FileObjectRange piece :
+        FileObjectRange.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
+      add(
+          new ExtentLocation(
+              piece.offset(),
+              piece.length(),
+              ObjectKeys.block(piece.object()),
+              piece.objectOffset()));
+    }
+    for (BlockExtent blocks : chunk.getBlocksList()) {
+      long block = blocks.getAddress() & ((1L << VOLUME_SHIFT) - 1);
+      add(
+          new ExtentLocation(
+              (long) indexed.getIndex() * ChunkLayout.CHUNK_BYTES
+                  + (long) blocks.getChunkBlock() * VolumeLayout.BLOCK_BYTES,
+              (long) blocks.getCount() * VolumeLayout.BLOCK_BYTES,
+              volume(blocks.getAddress() >>> VOLUME_SHIFT),
+              VolumeLayout.HEADER_BYTES + block * VolumeLayout.BLOCK_BYTES));
+    }
+  }
+
+  private void add(ExtentLocation piece) {
+    if (pieceCount++ < piecesMax) {
+      pieces.add(piece);
+    }
+  }
+
+  private String volume(long number) {
+    return routing.getFileSystem().getVolumeStorage().getVolumesList().stream()
+        .filter(volume -> volume.getNumber() == number)
+        .map(volume -> VolumeUri.redacted(volume.getUri()))
+        .findAny()
+        .orElse("volume " + number);
+  }
+
+  private List<String> servers() {
+    List<Integer> ids =
+        routing.getGroupsList().stream()
+            .filter(info -> info.getId() == group)
+            .flatMap(info -> info.getServersList().stream())
+            .toList();
+    return routing.getServersList().stream()
+        .filter(server -> ids.contains(server.getId()))
+        .map(server -> LeaderClient.address(server).toString())
+        .toList();
+  }
+
+  private String type() {
+    return inode.getType().name().toLowerCase(Locale.ROOT);
+  }
+
+  private String target() {
+    return FileNameCodec.of(inode.getSymlinkTarget().toByteArray());
+  }
+
+  private String poolSet() {
+    return inode.getPoolSet().isEmpty()
+        ? routing.getFileSystem().getVolumeStorage().getPoolSet()
+        : inode.getPoolSet();
+  }
+
+  /** Clamps the time, because programs can set values outside the range of {@code Instant}. */
+  private static String time(Timestamp time) {
+    long seconds =
+        Math.max(
+            Instant.MIN.getEpochSecond(),
+            Math.min(Instant.MAX.getEpochSecond(), time.getSeconds()));
+    return Instant.ofEpochSecond(seconds, Math.floorMod(time.getNanos(), 1_000_000_000)).toString();
+  }
+
+  JsonObject toJson() {
+    JsonObject described = new JsonObject().with("file_system", routing.getFileSystem().getName());
+    described.putAll(named.toJson());
+    boolean isRegular = inode.getType() == FileType.REGULAR;
+    String place = isOnVolumes() ? "volume" : "object";
+    return described
+        .with("type", type())
+        .with("size_bytes", inode.getLength())
+        .with("allocated_bytes", inode.getAllocated())
+        .with("mode", "%04o".formatted(inode.getMode()))
+        .with("uid", Integer.toUnsignedLong(inode.getUid()))
+        .with("gid", Integer.toUnsignedLong(inode.getGid()))
+        .with("links", inode.getNlink())
+        .with("accessed", time(inode.getAtime()))
+        .with("modified", time(inode.getMtime()))
+        .with("changed", time(inode.getCtime()))
+        .withIf(inode.getType() == FileType.DIRECTORY, "entries", inode.getEntries())
+        .withIf(inode.getType() == FileType.SYMLINK, "target", target())
+        .with("partition", new InodeId(inode.getId()).partition())
+        .with("raft_group", group)
+        .with("metaservers", servers())
+        .withIf(isOnVolumes(), "pool_set", poolSet())
+        .withIf(!isOnVolumes(), "bucket", FileSystemStatusReport.bucket(routing.getFileSystem()))
+        .withIf(isRegular && !isOnVolumes(), "objects", objects)
+        .withIf(isRegular && !isOnVolumes(), "stored_bytes", storedBytes)
+        .withIf(isRegular && !isOnVolumes(), "shared", shared)
+        .withIf(isRegular, "piece_count", pieceCount)
+        .withIf(
+            isRegular,
+            "pieces",
+            pieces.stream()
+                .map(
+                    piece ->
+                        new JsonObject()
+                            .with("offset_bytes", piece.offset)
+                            .with("length_bytes", piece.length)
+                            .with(place, piece.place)
+                            .with(place + "_offset_bytes", piece.placeOffset))
+                .toList());
+  }
+
+  static void printLine(String label, Object text) {
+    System.out.printf("%-12s %s%n", label, text);
+  }
+
+  void print() {
+    printLine("path", named);
+    printLine("inode", "%d of '%s'".formatted(inode.getId(), routing.getFileSystem().getName()));
+    printLine(
+        "type",
+        type().replace('_', ' ')
+            + (inode.getType() == FileType.SYMLINK
+                ? " to " + TerminalEscaper.escape(target())
+                : ""));
+    if (inode.getType() == FileType.DIRECTORY) {
+      printLine("entries", inode.getEntries());
+    } else {
+      printLine(
+          "size",
+          "%s (%d bytes), %s allocated"
+              .formatted(
+                  ByteSize.text((double) inode.getLength()),
+                  inode.getLength(),
+                  ByteSize.text((double) inode.getAllocated())));
+    }
+    printLine(
+        "access",
+        "mode %04o, uid %d, gid %d, links %d"
+            .formatted(
+                inode.getMode(),
+                Integer.toUnsignedLong(inode.getUid()),
+                Integer.toUnsignedLong(inode.getGid()),
+                inode.getNlink()));
+    printLine("modified", time(inode.getMtime()));
+    printLine("changed", time(inode.getCtime()));
+    printLine(
+        "metadata",
+        "partition %d, raft group %d, on %s"
+            .formatted(
+                new InodeId(inode.getId()).partition(), group, String.join(", ", servers())));
+    if (isOnVolumes()) {
+      printLine("pool set", poolSet());
+    } else if (inode.getType() == FileType.REGULAR) {
+      printLine(
+          "objects",
+          "%d, of %s, in %s%s"
+              .formatted(
+                  objects,
+                  ByteSize.text((double) storedBytes),
+                  FileSystemStatusReport.bucket(routing.getFileSystem()),
+                  shared ? "; clones may share them" : ""));
+    }
+    printPieces();
+  }
+
+  private void printPieces() {
+    if (!pieces.isEmpty()) {
+      TextTable table =
+          new TextTable("OFFSET", "LENGTH", "AT", isOnVolumes() ? "OF VOLUME" : "OF OBJECT");
+      pieces.forEach(
+          piece -> table.row(piece.offset, piece.length, piece.placeOffset, piece.place));
+      System.out.print("\n" + table);
+    }
+    if (pieceCount > pieces.size()) {
+      System.out.printf(
+          "%d more extents: --pieces %d shows all%n", pieceCount - pieces.size(), pieceCount);
+    }
+  }
+}

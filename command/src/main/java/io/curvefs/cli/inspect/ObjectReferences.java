@@ -1,0 +1,73 @@
+package io.curvefs.cli.inspect;
+
+import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import io.curvefs.slice.BlockSet;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The state of one object and the files that reference it.
+ *
+ * @param stored its entry in the bucket listing; null if it is missing
+ * @param files the referencing files, each with its visible ranges, which are empty if later writes
+ *     hide the object
+ * @param isQueued whether the metaservers are about to delete it, or a compaction is about to use
+ *     it
+ */
+public record ObjectReferences(
+    ObjectListPage.@Nullable ListedObject stored,
+    Map<Long, List<FileObjectRange>> files,
+    boolean isQueued) {
+  /** Finds the references by scanning all chunks of the file system. */
+  public static ObjectReferences of(
+      UncachedMetadataReader reads,
+      ObjectStore store,
+      BlockKey object,
+      TaskProgressListener progress)
+      throws IOException {
+    ObjectListPage.ListedObject stored = BucketBatchLister.stat(store, object).orElse(null);
+    BlockSet garbage = new BlockSet();
+    reads.scan(
+        ScanChunks.newBuilder().setGarbage(true).setSlice(object.sliceId()),
+        page -> page.getSlicesList().forEach(garbage::add));
+    Map<Long, List<FileObjectRange>> files = new TreeMap<>();
+    long total = reads.count();
+    long[] seen = {0};
+    reads.scan(
+        ScanChunks.newBuilder().setSlice(object.sliceId()),
+        page -> {
+          for (ScannedChunk each : page.getScannedList()) {
+            BlockSet referred = BlockSet.of(each.getChunk().getExtentsList());
+            if (each.getHolder() == ScannedChunk.Holder.NOBODY) {
+              garbage.addAll(referred);
+            } else if (has(referred, object)) {
+              List<FileObjectRange> pieces =
+                  files.computeIfAbsent(each.getInode(), file -> new ArrayList<>());
+              FileObjectRange.of(object.fsUuid(), each.getIndex(), each.getChunk()).stream()
+                  .filter(piece -> piece.object().equals(object))
+                  .forEach(pieces::add);
+            }
+          }
+          seen[0] += page.getRowsScanned();
+          progress.show("reading metadata", seen[0], total);
+        });
+    return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object));
+  }
+
+  private static boolean has(BlockSet objects, BlockKey object) {
+    Set<BlockKey> all = new HashSet<>();
+    objects.forEach(
+        (slice, block, length) -> all.add(new BlockKey(object.fsUuid(), slice, block, length)));
+    return all.contains(object);
+  }
+}

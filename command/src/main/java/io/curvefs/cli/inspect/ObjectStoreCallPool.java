@@ -1,0 +1,78 @@
+package io.curvefs.cli.inspect;
+
+import io.curvefs.objectstore.ObjectStoreException;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+
+/** A thread pool for blocking object store calls. */
+public final class ObjectStoreCallPool implements AutoCloseable {
+  private final ExecutorService threads;
+  private final int count;
+
+  public ObjectStoreCallPool(int count) {
+    this.count = count;
+    this.threads =
+        Executors.newFixedThreadPool(
+            count,
+            task -> {
+              Thread thread = new Thread(task, "bucket");
+              thread.setDaemon(true);
+              return thread;
+            });
+  }
+
+  <T> Future<T> submit(Callable<T> call) {
+    return threads.submit(call);
+  }
+
+  static <T> T await(Future<T> result) throws IOException {
+    try {
+      return result.get();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw ObjectStoreException.interrupted("waiting for the bucket", e);
+    } catch (ExecutionException e) {
+      if (e.getCause() instanceof IOException failure) {
+        throw failure;
+      }
+      throw new IllegalStateException(e.getCause());
+    }
+  }
+
+  /**
+   * Runs calls in parallel, and passes their results to the submitting thread in submission order.
+   */
+  public final class OrderedPipeline<T> {
+    private final Deque<Future<T>> inFlight = new ArrayDeque<>();
+    private final UncachedMetadataReader.ResultVisitor<T> consumer;
+
+    public OrderedPipeline(UncachedMetadataReader.ResultVisitor<T> consumer) {
+      this.consumer = consumer;
+    }
+
+    /** Submits a call. Blocks while there are already two outstanding calls per thread. */
+    public void add(Callable<T> call) throws IOException {
+      if (inFlight.size() >= 2 * count) {
+        consumer.visit(await(inFlight.remove()));
+      }
+      inFlight.add(submit(call));
+    }
+
+    public void finish() throws IOException {
+      while (!inFlight.isEmpty()) {
+        consumer.visit(await(inFlight.remove()));
+      }
+    }
+  }
+
+  @Override
+  public void close() {
+    threads.shutdownNow();
+  }
+}

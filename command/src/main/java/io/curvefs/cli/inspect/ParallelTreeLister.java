@@ -1,0 +1,133 @@
+package io.curvefs.cli.inspect;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Lists all directories of a tree, several in parallel. Not a snapshot: an entry that is moved
+ * concurrently may be seen twice or not at all. Not thread-safe.
+ *
+ * @param <T> the visitor's handle for a directory
+ */
+public final class ParallelTreeLister<T> {
+  private static final int PAGES_AT_ONCE = 16;
+  private static final int NAMES_PER_PAGE = 2048;
+
+  private final UncachedMetadataReader reads;
+  private final TreeVisitor<T> visitor;
+  private final TaskProgressListener progress;
+
+  /** The hard-linked files seen so far. */
+  private final Set<Long> linked = new HashSet<>();
+
+  /** Receives everything below the top directory. */
+  public interface TreeVisitor<T> {
+    T directory(T parent, ByteString name);
+
+    /**
+     * Receives a batch of non-directory inodes. A hard-linked inode is reported only for the first
+     * link seen.
+     */
+    void files(T parent, List<Inode> files) throws IOException;
+  }
+
+  private record Directory<T>(T handle, InodeId id) {}
+
+  private record PendingPage<T>(Cursor<Directory<T>> page, CompletableFuture<ReadReply> answer) {}
+
+  public ParallelTreeLister(
+      UncachedMetadataReader reads, TreeVisitor<T> visitor, TaskProgressListener progress) {
+    this.reads = reads;
+    this.visitor = visitor;
+    this.progress = progress;
+  }
+
+  public void walk(InodeId top, T handle) throws IOException {
+    long total = top.equals(InodeId.ROOT) ? reads.count() : 0;
+    long names = 0;
+    Deque<PendingPage<T>> asked = new ArrayDeque<>();
+    PagedTreeWalker<Directory<T>> walker =
+        new PagedTreeWalker<>(new Directory<>(handle, top), ByteString.EMPTY);
+    while (walker.hasNext() || !asked.isEmpty()) {
+      while (walker.hasNext() && asked.size() < PAGES_AT_ONCE) {
+        asked.add(requestPage(walker.next()));
+      }
+      names += processPage(walker, asked.remove());
+      progress.show("listing names", names, total);
+    }
+  }
+
+  private PendingPage<T> requestPage(Cursor<Directory<T>> page) throws IOException {
+    ListDirectory.Builder list =
+        ListDirectory.newBuilder()
+            .setInode(page.directory().id.value())
+            .setAfter(page.after())
+            .setLimit(NAMES_PER_PAGE);
+    return new PendingPage<>(
+        page,
+        reads
+            .reader()
+            .read(
+                reads.groupOf(page.directory().id),
+                ReadRequest.newBuilder().setListDirectory(list)));
+  }
+
+  /** Processes a response, and returns its number of entries. */
+  private int processPage(PagedTreeWalker<Directory<T>> walker, PendingPage<T> asked)
+      throws IOException {
+    ReadReply reply;
+    try {
+      reply = UncachedMetadataReader.await(asked.answer);
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return 0; // removed concurrently
+    }
+    T handle = asked.page.directory().handle;
+    List<Directory<T>> subdirectories = new ArrayList<>();
+    List<Inode> files = new ArrayList<>();
+    List<Long> elsewhere = new ArrayList<>();
+    for (DirectoryEntry entry : reply.getEntriesList()) {
+      Dentry dentry = entry.getDentry();
+      if (dentry.getType() == FileType.DIRECTORY) {
+        subdirectories.add(
+            new Directory<>(
+                visitor.directory(handle, entry.getName()), new InodeId(dentry.getChild())));
+      } else if (entry.getInode().isEmpty()) {
+        elsewhere.add(dentry.getChild());
+      } else {
+        files.add(Inode.parseFrom(entry.getInode()));
+      }
+    }
+    Collections.reverse(subdirectories); // the order decides where a hard-linked file counts
+    walker.listed(
+        asked.page,
+        reply.getEnd() ? null : reply.getEntries(reply.getEntriesCount() - 1).getName(),
+        subdirectories);
+    files.addAll(reads.inodes(elsewhere));
+    files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
+    visitor.files(handle, files);
+    return reply.getEntriesCount();
+  }
+}

@@ -1,0 +1,105 @@
+package io.curvefs.cli.mount;
+
+import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.localcluster.CurvefsHome;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/** Finds the process of an unresponsive mount by its command line; see proc(5). */
+final class MountProcessFinder {
+  private static final Path PROC = Path.of("/proc");
+
+  private MountProcessFinder() {}
+
+  /**
+   * Returns the newest process that serves the mount point. The mounts of older ones have been
+   * detached.
+   */
+  static Optional<ProcessHandle> of(Path mountPoint) {
+    return ProcessHandle.allProcesses()
+        .filter(process -> mounts(PROC.resolve(Long.toString(process.pid())), mountPoint))
+        .max(Comparator.comparing(process -> process.info().startInstant().orElse(Instant.MIN)));
+  }
+
+  /**
+   * Finds the directory of a process's write-back journal from its open files. Empty if it has no
+   * journal or belongs to another user.
+   */
+  static Optional<Path> journal(ProcessHandle process) {
+    Path descriptors = PROC.resolve(Long.toString(process.pid())).resolve("fd");
+    try (Stream<Path> open = Files.list(descriptors)) {
+      return open.flatMap(descriptor -> target(descriptor).stream())
+          .filter(SegmentDirectory::isSegment)
+          .map(Path::getParent)
+          .findFirst();
+    } catch (IOException e) {
+      return Optional.empty();
+    }
+  }
+
+  /**
+   * Returns whether the process has exited, counting zombies. The kernel keeps a zombie for as long
+   * as one of its threads is blocked on a hung disk.
+   */
+  static boolean hasExited(ProcessHandle process) {
+    try {
+      String status = Files.readString(PROC.resolve(Long.toString(process.pid())).resolve("stat"));
+      return status.startsWith("Z", status.lastIndexOf(')') + 2);
+    } catch (IOException e) {
+      return !process.isAlive();
+    }
+  }
+
+  private static Optional<Path> target(Path descriptor) {
+    try {
+      return Optional.of(Files.readSymbolicLink(descriptor));
+    } catch (IOException e) {
+      return Optional.empty(); // the descriptor was closed concurrently
+    }
+  }
+
+  private static boolean mounts(Path process, Path mountPoint) {
+    try {
+      byte[] commandLine = Files.readAllBytes(process.resolve("cmdline"));
+      List<String> words = Arrays.asList(FileNameCodec.of(commandLine).split("\0"));
+      int command = words.indexOf(CurvefsHome.MAIN_CLASS) + 1;
+      return command > 0
+          && command < words.size()
+          && words.get(command).equals("mount")
+          && sharesMountNamespace(process)
+          && words.subList(command + 1, words.size()).stream()
+              .anyMatch(word -> resolvesTo(word, process, mountPoint));
+    } catch (IOException e) {
+      return false; // the process has exited or belongs to another user
+    }
+  }
+
+  private static boolean sharesMountNamespace(Path process) throws IOException {
+    return Files.readSymbolicLink(process.resolve("ns/mnt"))
+        .equals(Files.readSymbolicLink(PROC.resolve("self/ns/mnt")));
+  }
+
+  /**
+   * Returns whether a command-line argument resolves to the mount point, relative to the process's
+   * working directory.
+   */
+  private static boolean resolvesTo(String word, Path process, Path mountPoint) {
+    try {
+      Path named =
+          Files.readSymbolicLink(process.resolve("cwd"))
+              .resolve(FileNameCodec.path(word))
+              .normalize();
+      return named.equals(mountPoint) || named.toRealPath().equals(mountPoint);
+    } catch (IOException | IllegalArgumentException e) {
+      return false;
+    }
+  }
+}

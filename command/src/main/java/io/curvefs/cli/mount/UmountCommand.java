@@ -1,0 +1,365 @@
+package io.curvefs.cli.mount;
+
+import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.mount.DeadMountException;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.localcluster.ProcessExitWaiter;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * Unmounts, and waits until all written data is in the object store and the mount process has
+ * exited.
+ */
+@Command(
+    name = "umount",
+    description =
+        "Unmount a file system. Returns when all data is written and the mount process"
+            + " has exited.")
+public final class UmountCommand implements Callable<Integer> {
+  private static final int SECONDS_MAX = 300;
+  private static final int NOTICE_SECONDS = 5;
+
+  /** How long a mount with no dirty data takes to exit. */
+  private static final Duration EXIT_TIMEOUT = Duration.ofSeconds(3);
+
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
+
+  @Parameters(index = "0", paramLabel = "DIR", description = "Mount point.")
+  private Path directory;
+
+  @Option(
+      names = {"-l", "--lazy"},
+      description = "Detach the mount even if files are open in it.")
+  private boolean lazy;
+
+  @Option(
+      names = "--no-wait",
+      description =
+          "Do not wait for the write-back journal (-o writeback); the next mount on this"
+              + " host uploads it.")
+  private boolean noWait;
+
+  @Option(
+      names = "--wait-max",
+      paramLabel = "SECONDS",
+      description = "Maximum time to wait for the upload of the write-back journal. Default: 300")
+  private int waitSecondsMax = SECONDS_MAX;
+
+  /** Whether the mount responds to control requests. It does not during a metaserver outage. */
+  private boolean isResponsive;
+
+  @Override
+  public Integer call() throws Exception {
+    MountTable.MountEntry mounted =
+        MountTable.at(directory)
+            .filter(MountTable.MountEntry::isCurveFs)
+            .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"));
+    Path absolute = mounted.point();
+    Optional<ProcessHandle> process;
+    try {
+      process = process(absolute);
+    } catch (DeadMountException e) {
+      System.err.println("curvefs: the mount process is dead; detaching the mount");
+      requireDetach(absolute);
+      return 0;
+    }
+    Optional<MountHandle.BacklogStatus> staged = journalStatus(absolute);
+    Optional<Path> journal =
+        staged.isPresent()
+            ? staged.map(known -> Path.of(known.directory()))
+            : process.flatMap(MountProcessFinder::journal);
+    if (staged.isPresent()) {
+      if (noWait) {
+        MountHandle.containing(absolute).leaveBacklog();
+        reportDamage(staged.get());
+      } else {
+        reportDamage(awaitUpload(absolute, staged.get()));
+      }
+    }
+    if (lazy) {
+      if (detach(absolute, process)) {
+        return 0;
+      }
+    } else if (!MountPoint.unmount(absolute)) {
+      throw new IOException(
+          "%s is in use: 'fuser -vm %s' lists the processes; stop them, or use --lazy"
+              .formatted(absolute, absolute));
+    }
+    if (process.isEmpty()) {
+      throw new IOException(
+          absolute
+              + " is unmounted, but its process is not visible from here: it may still be"
+              + " writing to the object store");
+    }
+    if (journal.isPresent() && staged.isEmpty()) {
+      awaitUnresponsiveProcess(mounted, process.get(), journal.get());
+    } else {
+      await(mounted, process.get(), SECONDS_MAX);
+    }
+    if (journal.isPresent()) {
+      reportRemainingData(absolute, journal.get());
+    }
+    return 0;
+  }
+
+  private static void requireDetach(Path mountPoint) throws IOException, InterruptedException {
+    if (!MountPoint.detach(mountPoint)) {
+      throw new IOException(
+          mountPoint + " cannot be unmounted: check that this user has permission");
+    }
+  }
+
+  /**
+   * Detaches the mount (lazy unmount), and waits until it has no dirty data.
+   *
+   * @return whether its process keeps running because the mount is still in use
+   */
+  private boolean detach(Path mountPoint, Optional<ProcessHandle> process)
+      throws IOException, InterruptedException {
+    Optional<MountHandle.MountReference> held =
+        isResponsive ? Optional.of(MountHandle.containing(mountPoint).hold()) : Optional.empty();
+    try {
+      requireDetach(mountPoint);
+      if (held.isEmpty()
+          || process.isEmpty()
+          || !(noWait || awaitWritten(held.get(), process.get()))) {
+        return false;
+      }
+    } finally {
+      held.ifPresent(MountHandle.MountReference::close);
+    }
+    if (ProcessExitWaiter.await(process.get(), EXIT_TIMEOUT)) {
+      return false;
+    }
+    System.err.println(
+        "curvefs: unmounted; process "
+            + process.get().pid()
+            + " exits when the mount is no longer in use");
+    return true;
+  }
+
+  /**
+   * Waits until the mount has no dirty data.
+   *
+   * @return false if the mount did not confirm that in time
+   */
+  private static boolean awaitWritten(MountHandle.MountReference mount, ProcessHandle process)
+      throws InterruptedException {
+    long begun = System.nanoTime();
+    long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
+    try {
+      while (mount.hasUnwritten()) {
+        long now = System.nanoTime();
+        if (now - begun > TimeUnit.SECONDS.toNanos(SECONDS_MAX)) {
+          return false;
+        }
+        if (now > notice) {
+          notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
+          reportStillWriting(process);
+        }
+        TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL.toMillis());
+      }
+      return true;
+    } catch (IOException e) {
+      return false; // the caller falls back to waiting for the process to exit
+    }
+  }
+
+  private static void reportStillWriting(ProcessHandle process) {
+    System.err.println(
+        "curvefs: unmounted; process " + process.pid() + " is still writing to the object store");
+  }
+
+  /**
+   * Waits for an unmounted process that was unresponsive, so its journal could not be queried and
+   * it could not be told to skip the upload.
+   */
+  private void awaitUnresponsiveProcess(
+      MountTable.MountEntry mounted, ProcessHandle process, Path journal)
+      throws IOException, InterruptedException, ExecutionException {
+    if (noWait) {
+      process.destroy(); // SIGTERM: the data stays in the journal
+      await(mounted, process, SECONDS_MAX);
+      return;
+    }
+    System.err.println(
+        ("curvefs: up to %s bytes in %s are not uploaded yet; the mount process keeps"
+                + " running to upload them")
+            .formatted(bytesIn(journal), journal));
+    await(mounted, process, waitSecondsMax);
+  }
+
+  /**
+   * Returns the journal's status. Also empty if the mount does not respond; the data then stays
+   * safely in the journal.
+   */
+  private Optional<MountHandle.BacklogStatus> journalStatus(Path mountPoint) {
+    if (!isResponsive) {
+      return Optional.empty();
+    }
+    try {
+      return MountHandle.containing(mountPoint).backlog();
+    } catch (IOException e) {
+      return Optional.empty();
+    }
+  }
+
+  /** Reports data that the journal's disk has lost and that no mount can upload. */
+  public static void reportDamage(MountHandle.BacklogStatus staged) {
+    staged
+        .damaged()
+        .forEach(damaged -> System.err.println("curvefs: " + TerminalEscaper.escape(damaged)));
+  }
+
+  /**
+   * Waits before the unmount until the journal is uploaded.
+   *
+   * @return the last status that the mount reported
+   */
+  private MountHandle.BacklogStatus awaitUpload(Path mountPoint, MountHandle.BacklogStatus first)
+      throws IOException, InterruptedException {
+    long begun = System.nanoTime();
+    long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
+    MountHandle.BacklogStatus left = first;
+    while (left.bytes() > 0) {
+      long now = System.nanoTime();
+      if (now - begun > TimeUnit.SECONDS.toNanos(waitSecondsMax)) {
+        throw new IOException(
+            ("%s is still mounted: %s are not in the object store after %s s%s. Wait longer with"
+                    + " --wait-max, or leave them in %s for the next mount on this host with --no-wait")
+                .formatted(
+                    mountPoint,
+                    describe(left),
+                    waitSecondsMax,
+                    left.failure().isEmpty() ? "" : " (" + left.failure() + ")",
+                    left.directory()));
+      }
+      if (now > notice) {
+        notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
+        System.err.println("curvefs: uploading, " + describe(left) + " remain");
+      }
+      TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL.toMillis());
+      left = refreshStatus(mountPoint, left);
+    }
+    return left;
+  }
+
+  /**
+   * Queries the journal's current status.
+   *
+   * @param before the previous status
+   * @throws IOException if the mount has stopped responding; the one-line message includes the
+   *     previous status
+   */
+  private static MountHandle.BacklogStatus refreshStatus(
+      Path mountPoint, MountHandle.BacklogStatus before) throws IOException {
+    try {
+      return MountHandle.containing(mountPoint).backlog().orElse(before);
+    } catch (DeadMountException e) {
+      throw e;
+    } catch (IOException e) {
+      throw new IOException(
+          ("%s is still mounted: %s were not in the object store when it last responded"
+                  + " (%s). Leave them in %s for the next mount on this host with --no-wait")
+              .formatted(mountPoint, describe(before), e.getMessage(), before.directory()),
+          e);
+    }
+  }
+
+  private static String describe(MountHandle.BacklogStatus staged) {
+    return staged.files() + " files with " + staged.bytes() + " bytes";
+  }
+
+  /**
+   * Returns the size of a journal in bytes.
+   *
+   * @throws IOException also if its disk is unresponsive
+   */
+  private static long bytesIn(Path journal) throws IOException {
+    return DaemonThreads.await(
+        "the disk of write-back journal " + journal,
+        DaemonThreads.start("writeback-look", () -> SegmentDirectory.bytesIn(journal)),
+        DaemonThreads.RESPONSE_TIMEOUT);
+  }
+
+  /**
+   * Reports the data that the process has left in its journal.
+   *
+   * @throws IOException if data is left and {@code --no-wait} was not given
+   */
+  private void reportRemainingData(Path mountPoint, Path journal) throws IOException {
+    long bytes = bytesIn(journal);
+    if (bytes == 0) {
+      return;
+    }
+    String left =
+        ("%s bytes remain in %s; other hosts see them once the next mount of this file"
+                + " system on this host has uploaded them")
+            .formatted(bytes, journal);
+    if (!noWait) {
+      throw new IOException(mountPoint + " is unmounted, but " + left);
+    }
+    System.err.println("curvefs: " + left);
+  }
+
+  /**
+   * Returns the process that serves the mount, or empty if it cannot be determined. During a
+   * metaserver outage the mount fails every control request although it is still alive.
+   *
+   * @throws DeadMountException if no process serves the mount
+   */
+  private Optional<ProcessHandle> process(Path mountPoint) throws DeadMountException {
+    try {
+      long pid = MountHandle.containing(mountPoint).pid();
+      isResponsive = true;
+      return ProcessHandle.of(pid);
+    } catch (DeadMountException e) {
+      throw e;
+    } catch (IOException e) {
+      System.err.println("curvefs: " + e.getMessage() + "; unmounting anyway");
+      return MountProcessFinder.of(mountPoint);
+    }
+  }
+
+  private static void await(MountTable.MountEntry mounted, ProcessHandle process, int secondsMax)
+      throws IOException, InterruptedException, ExecutionException {
+    CompletableFuture<ProcessHandle> end = process.onExit();
+    for (int waited = 0; waited < secondsMax; waited += NOTICE_SECONDS) {
+      try {
+        end.get(Math.min(NOTICE_SECONDS, secondsMax - waited), TimeUnit.SECONDS);
+        return;
+      } catch (TimeoutException e) {
+        if (MountProcessFinder.hasExited(process)) {
+          return;
+        }
+        MountTable.RemainingMount other = MountTable.elsewhere(mounted).orElse(null);
+        if (other != null) {
+          throw new IOException(
+              ("%s is unmounted, but it is still mounted on %s for process %s, perhaps in a"
+                      + " container: the mount process %s exits when that mount is gone")
+                  .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()),
+              e);
+        }
+        reportStillWriting(process);
+      }
+    }
+    throw new IOException(
+        "process %s has not exited within %s s: its log shows what it is waiting for"
+            .formatted(process.pid(), secondsMax));
+  }
+}

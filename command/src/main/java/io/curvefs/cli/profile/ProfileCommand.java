@@ -1,0 +1,165 @@
+package io.curvefs.cli.profile;
+
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.text.FileNameCodec;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Breaks down the request latency of a mount from its access log. */
+@Command(
+    name = "profile",
+    description = {
+      "Break down request latency from an access log or a live mount.",
+      "A mount writes an access log when it is mounted with -o access_log=FILE."
+    })
+public final class ProfileCommand implements Callable<Integer> {
+  private static final int LIVE_SECONDS = 2;
+  private static final String INPUT = "-";
+
+  @Parameters(
+      index = "0",
+      paramLabel = "FILE|-|DIR",
+      description =
+          "An access log, '-' for standard input, or any directory in a mount that writes"
+              + " an access log.")
+  private String source;
+
+  @Option(
+      names = "--by",
+      paramLabel = "op|uid|pid|inode",
+      description = "Field to group requests by. Default: op")
+  private AccessProfile.GroupingField by = AccessProfile.GroupingField.OP;
+
+  @Option(
+      names = "--interval",
+      paramLabel = "SECONDS",
+      description =
+          "Print one table per interval. Default: one table for a whole log; 2 s for a mount")
+  private @Nullable Integer interval;
+
+  @Option(
+      names = "--count",
+      paramLabel = "N",
+      description = "For a mount, stop after N tables. Default: run until Ctrl-C; 1 with --json")
+  private @Nullable Integer count;
+
+  @Option(names = "--top", paramLabel = "N", description = "Number of rows per table. Default: 20")
+  private int top = 20;
+
+  @Option(names = "--json", description = "Print one JSON document.")
+  private boolean json;
+
+  /** The intervals collected for JSON output. */
+  private final List<JsonObject> intervals = new ArrayList<>();
+
+  @Override
+  public Integer call() throws IOException {
+    if ((interval != null && interval < 1) || (count != null && count < 1) || top < 1) {
+      throw new IllegalArgumentException("--interval, --count and --top must be at least 1");
+    }
+    if (source.equals(INPUT)) {
+      profileLog(System.in);
+    } else if (Files.isDirectory(FileNameCodec.path(source))) {
+      follow(MountHandle.containing(FileNameCodec.path(source)));
+    } else {
+      try (InputStream file = Files.newInputStream(FileNameCodec.path(source))) {
+        profileLog(file);
+      } catch (FileSystemException e) {
+        throw new IOException("cannot read the access log " + source + ": " + e, e);
+      }
+    }
+    if (json) {
+      JsonOutput.print(Map.of("by", by.name().toLowerCase(Locale.ROOT), "intervals", intervals));
+    }
+    return 0;
+  }
+
+  private void profileLog(InputStream log) throws IOException {
+    ProfileSeries series =
+        new ProfileSeries(by, interval == null ? null : Duration.ofSeconds(interval));
+    BufferedReader lines = new BufferedReader(new InputStreamReader(log, StandardCharsets.UTF_8));
+    for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+      series.add(line).ifPresent(part -> show(part.begin(), part.profile()));
+    }
+    show(series.current().begin(), series.current().profile());
+  }
+
+  private void follow(MountHandle mount) throws IOException {
+    String none = "the mount at %s writes no access log: mount it with -o access_log=FILE";
+    Path log = mount.accessLog().orElseThrow(() -> new IOException(none.formatted(mount.root())));
+    int seconds = interval == null ? LIVE_SECONDS : interval;
+    int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
+    try (AccessLogTail tail = AccessLogTail.open(log)) {
+      InterruptibleRunner.run(() -> follow(mount, tail, seconds, tables));
+    } catch (FileSystemException e) {
+      throw new IOException(
+          "cannot read the access log " + log + " of " + mount.root() + ": " + e, e);
+    }
+  }
+
+  private void follow(MountHandle mount, AccessLogTail tail, int seconds, int tables)
+      throws IOException {
+    long next = System.nanoTime();
+    // stop when the pipe closes, as with head(1)
+    for (int table = 0; table < tables && !System.out.checkError(); table++) {
+      Instant begin = Instant.now();
+      next += TimeUnit.SECONDS.toNanos(seconds);
+      InterruptibleRunner.sleepUntil(next);
+      mount.requirePresent();
+      AccessProfile profile = new AccessProfile(by);
+      tail.read(profile::add);
+      show(begin, profile);
+    }
+  }
+
+  private void show(@Nullable Instant begin, AccessProfile profile) {
+    List<AccessProfile.ProfileRow> lines = profile.lines(top);
+    if (json) {
+      JsonObject shown = new JsonObject();
+      shown.put("begin", begin == null ? "" : begin.toString());
+      shown.put("requests", profile.records());
+      shown.put("malformed", profile.malformed());
+      shown.put("lines", lines);
+      intervals.add(shown);
+      return;
+    }
+    TextTable table = new TextTable(by.name(), "COUNT", "AVG µs", "P99 µs", "TOTAL s", "SHARE %");
+    for (AccessProfile.ProfileRow line : lines) {
+      table.row(
+          line.key(),
+          line.count(),
+          String.format(Locale.ROOT, "%.0f", line.averageMicros()),
+          line.p99Micros(),
+          String.format(Locale.ROOT, "%.3f", line.totalSeconds()),
+          String.format(Locale.ROOT, "%.1f", line.sharePercent()));
+    }
+    System.out.printf(
+        "%s%d requests%n%s%n", begin == null ? "" : begin + ": ", profile.records(), table);
+    if (profile.malformed() > 0) {
+      System.err.println(
+          "curvefs: skipped " + profile.malformed() + " lines that are not in access log format");
+    }
+  }
+}

@@ -1,0 +1,309 @@
+package io.curvefs.cli.quickstart;
+
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.localcluster.DirectoryTrees;
+import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LoopbackPorts;
+import io.curvefs.localcluster.ProcessExitWaiter;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+
+/**
+ * Starts an S3 store, a metaserver and a mount on this machine and benchmarks them. They keep
+ * running until {@link QuickstartTeardown}. Idempotent: running processes are left as they are, and
+ * missing ones are started.
+ */
+public final class Quickstart {
+  private static final int S3_PORT_PREFERRED = 9000;
+  private static final int META_PORT_PREFERRED = 6700;
+
+  private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
+  private static final Duration COORDINATOR_TIMEOUT = Duration.ofSeconds(90);
+  private static final Duration MOUNT_TIMEOUT = Duration.ofSeconds(90);
+  private static final long POLL_MILLIS = 100;
+
+  /** The store accepts any key, but an S3 client must send one. */
+  private static final String KEY = "quickstart";
+
+  private final QuickstartPaths paths;
+  private final CurvefsHome home;
+  private final CoordinatorCaller coordinator;
+  private final PrintStream out;
+
+  /** The ports reserved by this run. */
+  private final List<LoopbackPorts.PortReservation> reserved = new ArrayList<>();
+
+  /** Sends requests to a cluster's coordinator. */
+  @FunctionalInterface
+  public interface CoordinatorCaller {
+    /**
+     * Sends a request and blocks until the response or the timeout. Fails with a one-line message
+     * that states the error.
+     */
+    CoordinateReply call(HostPort server, CoordinateRequest.Builder request, Duration timeout)
+        throws IOException;
+  }
+
+  public Quickstart(
+      QuickstartPaths paths, CurvefsHome home, CoordinatorCaller coordinator, PrintStream out) {
+    this.paths = paths;
+    this.home = home;
+    this.coordinator = coordinator;
+    this.out = out;
+  }
+
+  /**
+   * Starts the missing processes, then runs the benchmark. Running processes are left running, even
+   * on failure.
+   *
+   * @throws IOException with a one-line message that names the problem and the fix
+   */
+  public void run() throws IOException {
+    FileChannel lock = paths.lock();
+    try {
+      start(settings());
+      new QuickstartBenchmark(paths.mount(), out).run();
+    } finally {
+      lock.close();
+    }
+    out.printf(
+        "%nThe file system stays mounted at %s; logs are in %s.%nTo stop it:%n  %s stop%s%n",
+        paths.mount(), paths.logs(), home.curvefs(), paths.dataOption());
+  }
+
+  /** Returns the settings of an earlier run, or chooses new ones. */
+  private QuickstartSettings settings() throws IOException {
+    for (Path directory : List.of(paths.logs(), paths.cache())) {
+      Files.createDirectories(directory);
+    }
+    Optional<QuickstartSettings> saved = QuickstartSettings.load(paths.data());
+    if (saved.isEmpty()) {
+      LoopbackPorts.PortReservation s3 = LoopbackPorts.reserve(S3_PORT_PREFERRED, 1);
+      LoopbackPorts.PortReservation meta =
+          LoopbackPorts.reserve(META_PORT_PREFERRED, LocalClusterCommands.METASERVER_PORTS);
+      QuickstartSettings chosen = new QuickstartSettings(s3.first(), meta.first(), paths.mount());
+      chosen.save(paths);
+      reserved.addAll(List.of(s3, meta));
+      return chosen;
+    }
+    QuickstartSettings known = saved.get();
+    if (!known.mount().equals(paths.mount())) {
+      if (known.isMounted(known.mount())) {
+        throw new IOException(
+            ("this quickstart is mounted at %s: omit --mount, or run 'curvefs stop --data %s'"
+                    + " first")
+                .formatted(known.mount(), paths.data()));
+      }
+      known = known.mountedAt(paths.mount());
+      known.save(paths);
+    }
+    return known;
+  }
+
+  private void start(QuickstartSettings settings) throws IOException {
+    requireMountable(settings);
+    start(BackgroundProcess.s3(paths, settings), settings.s3Port(), 1);
+    start(
+        BackgroundProcess.metaserver(paths, settings),
+        settings.metaPort(),
+        LocalClusterCommands.METASERVER_PORTS);
+    for (LoopbackPorts.PortReservation ports : reserved) {
+      ports.close();
+    }
+    createFileSystem(settings);
+    mount(settings);
+  }
+
+  private void start(BackgroundProcess server, int port, int ports) throws IOException {
+    Optional<ProcessHandle> running = server.running();
+    if (running.isEmpty()) {
+      if (!LoopbackPorts.areFree(port, ports)) {
+        throw new IOException(
+            ("port %s of the %s is in use by another process: stop that process, or delete %s"
+                    + " to start over on other ports")
+                .formatted(
+                    ports > 1 ? port + " or " + (port + 1) : port, server.title(), paths.data()));
+      }
+      server.start(home);
+    }
+    await(server, port);
+    out.printf(
+        "%-12s %s at 127.0.0.1:%d (process %d)%n",
+        server.title(),
+        running.isEmpty() ? "started" : "already running",
+        port,
+        server.running().map(ProcessHandle::pid).orElse(0L));
+  }
+
+  private static void await(BackgroundProcess server, int port) throws IOException {
+    Deadline deadline = Deadline.in(START_TIMEOUT);
+    while (!LoopbackPorts.isListening(port)) {
+      if (server.hasEnded()) {
+        throw new IOException(
+            "the %s did not start: %s (see %s)"
+                .formatted(server.title(), server.lastLogLine(), server.log()));
+      }
+      if (deadline.hasPassed()) {
+        throw new IOException(
+            "the %s does not respond on port %s after %s s: see %s"
+                .formatted(server.title(), port, START_TIMEOUT.toSeconds(), server.log()));
+      }
+      ChildProcesses.pause(POLL_MILLIS);
+    }
+  }
+
+  private void createFileSystem(QuickstartSettings settings) throws IOException {
+    HostPort server = new HostPort("127.0.0.1", settings.metaPort());
+    CoordinateRequest.Builder list =
+        CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
+    for (FileSystemStatus status :
+        coordinator.call(server, list, COORDINATOR_TIMEOUT).getFileSystemsList()) {
+      if (status.getFileSystem().getName().equals(QuickstartSettings.FILE_SYSTEM)) {
+        requireUsable(status.getFileSystem(), settings);
+        out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
+        return;
+      }
+    }
+    coordinator.call(
+        server,
+        CoordinateRequest.newBuilder()
+            .setCreateFs(
+                CreateFsRequest.newBuilder()
+                    .setName(QuickstartSettings.FILE_SYSTEM)
+                    .setUuid(UUID.randomUUID().toString())
+                    .setObjectStore(
+                        ObjectStoreConfig.newBuilder()
+                            .setBucket(QuickstartSettings.BUCKET)
+                            .setEndpoint(settings.endpoint())
+                            .setRegion("us-east-1")
+                            .setAccessKey(KEY)
+                            .setSecretKey(KEY))),
+        COORDINATOR_TIMEOUT);
+    out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
+  }
+
+  private void requireUsable(FileSystem fileSystem, QuickstartSettings settings)
+      throws IOException {
+    if (fileSystem.getState() == FileSystem.State.DELETING) {
+      throw new IOException(
+          "file system '" + QuickstartSettings.FILE_SYSTEM + "' is being deleted: try again later");
+    }
+    String endpoint = fileSystem.getObjectStore().getEndpoint();
+    if (!endpoint.equals(settings.endpoint())) {
+      throw new IOException(
+          "file system '%s' stores its data at %s, not at %s: delete %s to start over"
+              .formatted(
+                  QuickstartSettings.FILE_SYSTEM, endpoint, settings.endpoint(), paths.data()));
+    }
+  }
+
+  /** Checks the mount point before anything is started. */
+  private void requireMountable(QuickstartSettings settings) throws IOException {
+    Path point = paths.mount();
+    if (MountTable.at(point).isPresent()) {
+      if (!settings.isMounted(point)) {
+        throw new IOException(
+            point
+                + " is already a mount point of another file system: choose another directory with"
+                + " --mount");
+      }
+      return;
+    }
+    if (!Files.exists(point)) {
+      makeMountPoint();
+    } else if (!DirectoryTrees.entries(point).isEmpty()) {
+      throw new IOException(point + " is not empty: choose another directory with --mount");
+    }
+  }
+
+  /**
+   * Creates a protected mount point, so that writes cannot land on the local disk while nothing is
+   * mounted.
+   */
+  private void makeMountPoint() throws IOException {
+    removeMountPoint(paths); // left by an earlier run at another path
+    Files.createDirectories(paths.mount());
+    Files.writeString(paths.mountPointRecord(), paths.mount() + "\n");
+    MountPoint.protect(paths.mount());
+  }
+
+  /** Removes the mount point if quickstart created it. Nothing may be mounted there. */
+  static void removeMountPoint(QuickstartPaths paths) throws IOException {
+    if (Files.exists(paths.mountPointRecord())) {
+      MountPoint.remove(Path.of(Files.readString(paths.mountPointRecord()).strip()));
+      Files.delete(paths.mountPointRecord());
+    }
+  }
+
+  private void mount(QuickstartSettings settings) throws IOException {
+    boolean runs = settings.isMounted(paths.mount()) && isServed(paths.mount());
+    if (!runs) {
+      // Any existing mount belongs to a dead process, and the new mount replaces it.
+      runMount(settings);
+    }
+    long pid = MountHandle.containing(paths.mount()).pid();
+    BackgroundProcess.mount(paths, settings).writePidFile(pid);
+    out.printf(
+        "%-12s %s at %s (process %d)%n",
+        "mount", runs ? "already running" : "started", paths.mount(), pid);
+  }
+
+  private static boolean isServed(Path point) {
+    try {
+      MountHandle.containing(point).pid();
+      return true;
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  private void runMount(QuickstartSettings settings) throws IOException {
+    Path output = paths.run().resolve("mount.out");
+    Process process =
+        new ProcessBuilder(
+                "setsid",
+                "--wait",
+                home.mountCurvefs(),
+                settings.source(),
+                paths.mount().toString(),
+                "-o",
+                "cache_dir=" + paths.cache() + ",log_file=" + paths.log("mount"))
+            .redirectInput(Path.of("/dev/null").toFile())
+            .redirectErrorStream(true)
+            .redirectOutput(output.toFile())
+            .start();
+    if (!ProcessExitWaiter.awaitStatus(process, MOUNT_TIMEOUT)) {
+      process.destroy();
+      throw new IOException(
+          "mounting timed out after "
+              + MOUNT_TIMEOUT.toSeconds()
+              + " s: see "
+              + paths.log("mount"));
+    }
+    if (process.exitValue() != 0) {
+      String why = Files.readString(output).strip().replace('\n', ' ');
+      throw new IOException("the mount did not start: " + why);
+    }
+  }
+}

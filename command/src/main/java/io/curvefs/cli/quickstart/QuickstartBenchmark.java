@@ -1,0 +1,82 @@
+package io.curvefs.cli.quickstart;
+
+import io.curvefs.cli.bench.MountProbe;
+import io.curvefs.cli.bench.MountRequestCounts;
+import io.curvefs.cli.bench.PageCache;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.mount.MountHandle;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.file.Path;
+
+/** Writes a training dataset to the mount, reads it for several epochs, and prints the results. */
+final class QuickstartBenchmark {
+  static final String DIRECTORY = "training";
+  private static final long SEED = 1;
+  private static final int THREADS_MAX = 4;
+
+  private final MountHandle mount;
+  private final MountProbe probe;
+  private final PrintStream out;
+  private final TrainingDataset dataset =
+      new TrainingDataset(SEED, TrainingDataset.DatasetShape.QUICKSTART);
+  private final TextTable table =
+      new TextTable(
+          "PHASE", "FILES/S", "MIB/S", "S3 PUT", "S3 GET", "METADATA", "CPU", "OPERATIONS");
+
+  QuickstartBenchmark(Path directory, PrintStream out) throws IOException {
+    mount = MountHandle.containing(directory);
+    probe = new MountProbe(mount);
+    this.out = out;
+  }
+
+  void run() throws IOException {
+    int threads = Math.min(THREADS_MAX, Math.max(2, Runtime.getRuntime().availableProcessors()));
+    out.printf(
+        "%nTraining dataset: %d files, %d MiB, written and read by %d threads; all reads"
+            + " are verified.%n",
+        dataset.samples().size(), dataset.bytes() >> 20, threads);
+    try (TrainingDatasetFiles copy =
+        new TrainingDatasetFiles(dataset, mount.root().resolve(DIRECTORY), threads)) {
+      if (copy.isComplete()) {
+        out.println("The dataset exists from an earlier run, so it is only read this time.");
+      } else {
+        measure("write", copy::write);
+      }
+      probe.makeCold();
+      measure("cold", () -> copy.read(1));
+      PageCache.drop(copy.files());
+      measure("warm, client's caches", () -> copy.read(2));
+      measure("warm, page cache", () -> copy.read(3));
+    }
+    out.printf("%n%s%n", table);
+    out.println("cold: every cache of the mount was dropped; data comes from the object store");
+    out.println(
+        "warm, client's caches: the page cache was dropped; data comes from the memory"
+            + " and disk caches");
+    out.println("warm, page cache: read again immediately; data comes from the kernel");
+  }
+
+  @FunctionalInterface
+  private interface BenchmarkPhase {
+    /** Runs the phase and returns its duration in seconds. */
+    double run() throws IOException;
+  }
+
+  private void measure(String title, BenchmarkPhase phase) throws IOException {
+    MountProbe.MountUsageSample before = probe.read();
+    double seconds = phase.run();
+    out.printf("  %s: %.1f s%n", title, seconds);
+    MountProbe.MountUsageSample cost = probe.read().since(before);
+    MountRequestCounts requests = cost.requests();
+    table.row(
+        title,
+        "%.0f".formatted(dataset.samples().size() / seconds),
+        "%.1f".formatted(dataset.bytes() / seconds / (1 << 20)),
+        Long.toString(requests.s3("PUT")),
+        Long.toString(requests.s3("GET")),
+        Long.toString(requests.metadataTotal()),
+        "%.1f s".formatted(cost.cpuSeconds()),
+        requests.metadataText());
+  }
+}

@@ -1,0 +1,127 @@
+package io.curvefs.cli.quickstart;
+
+import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.localcluster.DirectoryTrees;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.channels.FileChannel;
+import java.nio.file.DirectoryNotEmptyException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+
+/** Stops the processes of a {@link Quickstart}, and optionally deletes its data. */
+public final class QuickstartTeardown {
+  private final QuickstartPaths paths;
+  private final Unmounter unmounter;
+  private final PrintStream out;
+
+  /** Unmounts a file system. */
+  @FunctionalInterface
+  public interface Unmounter {
+    /** Returns once all written data is in the object store and the mount process has exited. */
+    void unmount(Path directory) throws Exception;
+  }
+
+  public QuickstartTeardown(QuickstartPaths paths, Unmounter unmounter, PrintStream out) {
+    this.paths = paths;
+    this.unmounter = unmounter;
+    this.out = out;
+  }
+
+  /**
+   * Unmounts, then stops the servers. If the mount is busy, it and the servers keep running.
+   *
+   * @param purge also delete the data
+   * @param home used to print the command that deletes the data
+   */
+  public void run(boolean purge, CurvefsHome home) throws Exception {
+    Optional<QuickstartSettings> settings = QuickstartSettings.load(paths.data());
+    if (settings.isEmpty()) {
+      out.println("There is no quickstart in " + paths.data() + ": nothing to stop");
+      return;
+    }
+    FileChannel lock = paths.lock();
+    try {
+      unmount(settings.get());
+      stop(BackgroundProcess.metaserver(paths, settings.get()));
+      stop(BackgroundProcess.s3(paths, settings.get()));
+      Quickstart.removeMountPoint(paths);
+    } finally {
+      lock.close();
+    }
+    if (purge) {
+      purge();
+      return;
+    }
+    out.printf(
+        "%s still holds %s of objects, metadata, caches and logs; 'curvefs quickstart'"
+            + " reuses them.%nTo delete them:%n  %s stop --purge%s%n",
+        paths.data(), ByteSize.text((double) bytes()), home.curvefs(), paths.dataOption());
+  }
+
+  private void unmount(QuickstartSettings settings) throws Exception {
+    Path point = paths.mount();
+    if (!settings.isMounted(point) && settings.isMounted(settings.mount())) {
+      throw new IOException("this quickstart is mounted at " + settings.mount() + ": omit --mount");
+    }
+    BackgroundProcess process = BackgroundProcess.mount(paths, settings);
+    if (!settings.isMounted(point)) {
+      stop(process);
+      return;
+    }
+    if (BackgroundProcess.metaserver(paths, settings).running().isEmpty()) {
+      out.println(
+          "The metaserver is dead, so the mount cannot be flushed: its unwritten data is lost");
+      stop(process);
+      if (settings.isMounted(point)) {
+        MountPoint.detach(point);
+      }
+      return;
+    }
+    unmounter.unmount(point);
+    process.stop(); // in case the mount was only detached
+    out.printf("%-12s unmounted from %s%n", process.title(), point);
+  }
+
+  private void stop(BackgroundProcess process) throws IOException {
+    String pid = process.running().map(p -> " (process " + p.pid() + ")").orElse("");
+    String how =
+        switch (process.stop()) {
+          case NOT_RUNNING -> "was not running";
+          case IN_ORDER -> "stopped";
+          case KILLED -> "did not stop on request and was killed";
+        };
+    out.printf("%-12s %s%s%n", process.title(), how, pid);
+  }
+
+  private List<Path> ownedPaths() {
+    return List.of(
+        paths.s3(), paths.metaserver(), paths.cache(), paths.logs(), paths.run(), paths.settings());
+  }
+
+  private long bytes() throws IOException {
+    long bytes = 0;
+    for (Path part : ownedPaths()) {
+      bytes += DirectoryTrees.files(part).values().stream().mapToLong(Long::longValue).sum();
+    }
+    return bytes;
+  }
+
+  /** Deletes only the files that quickstart created, the settings file last. */
+  private void purge() throws IOException {
+    String size = ByteSize.text((double) bytes());
+    for (Path part : ownedPaths()) {
+      DirectoryTrees.remove(part);
+    }
+    try {
+      Files.deleteIfExists(paths.data());
+      out.println(paths.data() + " is deleted (" + size + ")");
+    } catch (DirectoryNotEmptyException e) {
+      out.println("Deleted " + size + "; " + paths.data() + " contains other files and is kept");
+    }
+  }
+}

@@ -1,0 +1,151 @@
+package io.curvefs.cli.quota;
+
+import io.curvefs.cli.quota.QuotaCheck.MischargedDirectory;
+import io.curvefs.cli.quota.QuotaCheck.QuotaCheckResult;
+import io.curvefs.cli.quota.QuotaCheck.QuotaComparison;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.List;
+import java.util.Locale;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Compares quota counters with the actual usage of their directory trees. */
+@Command(
+    name = "check",
+    description = {
+      "Scan a tree and compare its usage with the quota counters.",
+      "Exits with 1 if they differ. Totals of a tree that is being written may not be"
+          + " comparable; this is reported but does not count as a difference."
+    })
+final class QuotaCheckCommand extends QuotaAdminCommand {
+  @Parameters(
+      index = "1",
+      arity = "0..1",
+      paramLabel = "PATH",
+      defaultValue = "/",
+      description = "Path within the file system. Default: ${DEFAULT-VALUE}")
+  private String path;
+
+  @Option(
+      names = "--repair",
+      description = "Recount the usage of the quotas that are wrong, then check again.")
+  private boolean repair;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    QuotaCheckResult findings;
+    List<MischargedDirectory> recounted = List.of();
+    try (MetaClient meta = open("check");
+        ProgressLine progress = new ProgressLine()) {
+      InodeId top = directory(meta, path);
+      QuotaCheck check =
+          new QuotaCheck(
+              meta,
+              () -> awaitUsage(meta, top),
+              names -> progress.show("checked " + names + " entries"));
+      findings = check.check(top, bytes(path));
+      if (repair && !findings.directories().isEmpty()) {
+        recounted = findings.directories();
+        for (MischargedDirectory one : recounted) {
+          recount(meta, one.directory());
+        }
+        findings = check.check(top, bytes(path));
+      }
+    }
+
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("ok", !findings.hasDifference())
+              .with("names", findings.names())
+              .with("quotas", findings.quotas().stream().map(QuotaCheckCommand::toJson).toList())
+              .with("miscounted", toJson(findings.directories()))
+              .with("recounted", toJson(recounted)));
+    } else {
+      recounted.forEach(
+          one ->
+              System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": recounted"));
+      print(findings);
+    }
+    return findings.hasDifference() ? 1 : 0;
+  }
+
+  private static void recount(MetaClient meta, InodeId directory) throws StatusException {
+    try {
+      meta.quotas().recount(directory);
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) { // ENOENT: the directory was removed concurrently
+        throw e;
+      }
+    }
+  }
+
+  private void print(QuotaCheckResult findings) {
+    for (QuotaComparison one : findings.quotas()) {
+      String found = "%d bytes in %d inodes".formatted(one.bytes(), one.inodes());
+      String said =
+          switch (one.outcome()) {
+            case RIGHT -> found + ", as counted";
+            case CHANGING -> "about " + found + "; not compared, because it is being written";
+            case WRONG ->
+                "%s, but %d bytes in %d inodes are counted"
+                    .formatted(found, one.counted().getBytes(), one.counted().getInodes());
+          };
+      System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": " + said);
+    }
+    for (MischargedDirectory one : findings.directories()) {
+      System.out.printf(
+          "%s: %d of its entries are charged to the wrong quotas%n",
+          TerminalEscaper.escape(displayPath(one.path())), one.inodes());
+    }
+    System.out.printf(
+        "checked %d entries and %d quotas: %s%n",
+        findings.names(), findings.quotas().size(), verdict(findings));
+  }
+
+  private String verdict(QuotaCheckResult findings) {
+    if (!findings.hasDifference()) {
+      return "no difference";
+    }
+    if (findings.directories().isEmpty() && !displayPath(path).equals("/")) {
+      return ("files elsewhere may be charged to this quota: 'curvefs quota check %s /"
+              + " --repair' finds them")
+          .formatted(name);
+    }
+    return repair || findings.directories().isEmpty()
+        ? "differences remain that a recount does not repair"
+        : "--repair recounts them";
+  }
+
+  private static JsonObject toJson(QuotaComparison one) {
+    return new JsonObject()
+        .with("path", displayPath(one.path()))
+        .with("outcome", one.outcome().name().toLowerCase(Locale.ROOT))
+        .with("bytes_found", one.bytes())
+        .with("bytes_counted", one.counted().getBytes())
+        .with("inodes_found", one.inodes())
+        .with("inodes_counted", one.counted().getInodes());
+  }
+
+  private static List<JsonObject> toJson(List<MischargedDirectory> directories) {
+    return directories.stream()
+        .map(
+            one ->
+                new JsonObject()
+                    .with("path", displayPath(one.path()))
+                    .with("entries", one.inodes()))
+        .toList();
+  }
+}

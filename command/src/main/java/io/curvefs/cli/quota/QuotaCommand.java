@@ -1,0 +1,234 @@
+package io.curvefs.cli.quota;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.paths.DirectoryPathResolver;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.util.Map;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Parent of the commands that manage directory quotas. */
+@Command(
+    name = "quota",
+    description = {
+      "Limit the bytes and inodes of a file system or directory tree.",
+      "Paths are relative to the root of the file system; / is the whole file system."
+          + " An operation that would exceed a quota fails with 'Disk quota exceeded', or"
+          + " with 'No space left on device' for the quota on /. See"
+          + " docs/operating/quotas.md for what is counted."
+    },
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {
+      QuotaCommand.SetQuotaCommand.class,
+      QuotaCommand.GetQuotaCommand.class,
+      QuotaCommand.ListQuotasCommand.class,
+      QuotaCommand.RemoveQuotaCommand.class,
+      QuotaCheckCommand.class
+    })
+public final class QuotaCommand {
+  private QuotaCommand() {}
+
+  private static boolean isOver(QuotaUse use) {
+    Quota quota = use.getQuota();
+    return (quota.getBytesMax() != 0 && use.getBytes() > quota.getBytesMax())
+        || (quota.getInodesMax() != 0 && use.getInodes() > quota.getInodesMax());
+  }
+
+  private static void print(Map<String, QuotaUse> uses, boolean isCounting) {
+    TextTable table = new TextTable("PATH", "BYTES", "LIMIT", "INODES", "LIMIT", "");
+    uses.forEach(
+        (path, use) -> {
+          Quota quota = use.getQuota();
+          table.row(
+              path,
+              ByteSize.text((double) use.getBytes()),
+              quota.getBytesMax() == 0 ? "-" : ByteSize.text((double) quota.getBytesMax()),
+              use.getInodes(),
+              quota.getInodesMax() == 0 ? "-" : Long.toString(quota.getInodesMax()),
+              isOver(use) ? "over" : "");
+        });
+    System.out.print(table);
+    if (isCounting) {
+      System.out.println("the metaservers are still counting: the totals may change");
+    }
+  }
+
+  private static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
+    return new JsonObject()
+        .with("path", path)
+        .with("inode", use.getDirectory())
+        .with("bytes", use.getBytes())
+        .with("bytes_max", use.getQuota().getBytesMax())
+        .with("inodes", use.getInodes())
+        .with("inodes_max", use.getQuota().getInodesMax())
+        .with("over", isOver(use))
+        .with("counting", isCounting);
+  }
+
+  @Command(
+      name = "set",
+      description = {
+        "Set or change a directory's quota, and wait until its usage is counted.",
+        "An omitted limit is unchanged; 0 removes a limit. Ctrl-C stops the wait, but"
+            + " counting continues."
+      },
+      footerHeading = "%nExamples:%n",
+      footer = {
+        "  curvefs quota set train /users/ann --bytes 10G --inodes 100000 --meta HOST1:6700",
+        "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
+      })
+  static final class SetQuotaCommand extends QuotaAdminCommand {
+    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
+    private String path;
+
+    @Option(
+        names = "--bytes",
+        paramLabel = "SIZE",
+        description = "Limit on the total length of all files, such as 10G.")
+    private @Nullable String bytes;
+
+    @Option(
+        names = "--inodes",
+        paramLabel = "N",
+        description = "Limit on the number of files, directories and links.")
+    private @Nullable Long inodes;
+
+    @Override
+    public Integer call() throws IOException {
+      Long bytesMax = bytes == null ? null : ByteSize.parse("--bytes", bytes);
+      if (bytesMax == null && inodes == null) {
+        throw new IllegalArgumentException(
+            "no limit given: pass --bytes SIZE, --inodes N, or both");
+      }
+      if (inodes != null && inodes < 0) {
+        throw new IllegalArgumentException("option --inodes must not be negative");
+      }
+
+      try (MetaClient meta = open("set")) {
+        InodeId directory = directory(meta, path);
+        Quota.Builder quota = namespace(meta).attributes(directory).extras().getQuota().toBuilder();
+        if (bytesMax != null) {
+          quota.setBytesMax(bytesMax);
+        }
+        if (inodes != null) {
+          quota.setInodesMax(inodes);
+        }
+        meta.quotas().set(directory, quota.build());
+
+        QuotaUse use = requireQuota(awaitUsage(meta, directory).get(directory), path);
+        print(Map.of(displayPath(path), use), false);
+        if (isOver(use)) {
+          System.out.println(
+              TerminalEscaper.escape(displayPath(path))
+                  + " is already over its quota: existing files are kept, but it cannot grow");
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "get", description = "Show a directory's quota and usage.")
+  static final class GetQuotaCommand extends QuotaAdminCommand {
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
+    private String path;
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("get")) {
+        InodeId directory = directory(meta, path);
+        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        QuotaUse use = requireQuota(counted.uses().get(directory), path);
+        if (json) {
+          JsonOutput.print(toJson(displayPath(path), use, counted.isRecounting()));
+        } else {
+          print(Map.of(displayPath(path), use), counted.isRecounting());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "list", description = "List all quotas at or below a path.")
+  static final class ListQuotasCommand extends QuotaAdminCommand {
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
+    private String path;
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("list")) {
+        directory(meta, path);
+        String top = displayPath(path);
+        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        DirectoryPathResolver paths = new DirectoryPathResolver(namespace(meta));
+        Map<String, QuotaUse> uses = new TreeMap<>();
+        for (Map.Entry<InodeId, QuotaUse> each : counted.uses().entrySet()) {
+          ByteString found = paths.of(each.getKey());
+          if (found != null
+              && (top.equals("/") || (displayPath(found) + "/").startsWith(top + "/"))) {
+            uses.put(displayPath(found), each.getValue());
+          }
+        }
+
+        if (json) {
+          JsonOutput.print(
+              uses.entrySet().stream()
+                  .map(each -> toJson(each.getKey(), each.getValue(), counted.isRecounting()))
+                  .toList());
+        } else if (uses.isEmpty()) {
+          System.out.println("no quotas at or below " + TerminalEscaper.escape(top));
+        } else {
+          print(uses, counted.isRecounting());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(
+      name = "remove",
+      description = "Remove a directory's quota. Quotas above and below it are kept.")
+  static final class RemoveQuotaCommand extends QuotaAdminCommand {
+    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
+    private String path;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("remove")) {
+        InodeId directory = directory(meta, path);
+        requireQuota(fetchUsage(meta).uses().get(directory), path);
+        meta.quotas().set(directory, null);
+      }
+      System.out.println(TerminalEscaper.escape(displayPath(path)) + " no longer has a quota");
+      return 0;
+    }
+  }
+}

@@ -1,0 +1,68 @@
+package io.curvefs.cli.quota;
+
+import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+
+/**
+ * Waits while the metaservers propagate quotas down their trees. That work moves between Raft
+ * groups, which respond at different times, so a single poll that finds no work is not conclusive.
+ */
+public final class QuotaCountWaiter {
+  public static final Duration POLL_INTERVAL = Duration.ofMillis(100);
+
+  /**
+   * After this many consecutive polls without counting work, changing totals are attributed to
+   * writers.
+   */
+  static final int IDLE_POLLS_MAX = 20;
+
+  /**
+   * After this many consecutive polls with counting work but unchanged totals, counting is
+   * considered stalled.
+   */
+  static final int STALLED_POLLS_MAX = 600;
+
+  private QuotaCountWaiter() {}
+
+  /** Fetches the usage of all quotas. */
+  @FunctionalInterface
+  public interface UsagePoll {
+    QuotaClient.QuotaUsageReport fetch() throws IOException;
+  }
+
+  /** Receives the progress, and sleeps for {@link #POLL_INTERVAL}. */
+  @FunctionalInterface
+  public interface PollDelay {
+    void after(Map<InodeId, QuotaUse> uses) throws IOException;
+  }
+
+  /**
+   * Waits until counting has finished, and returns the usage of each quota.
+   *
+   * @throws IOException also if counting has stalled for a minute
+   */
+  public static Map<InodeId, QuotaUse> await(UsagePoll poll, PollDelay pause) throws IOException {
+    QuotaClient.QuotaUsageReport last = poll.fetch();
+    int idle = 0;
+    int stalled = 0;
+    while (stalled < STALLED_POLLS_MAX) {
+      pause.after(last.uses());
+      QuotaClient.QuotaUsageReport now = poll.fetch();
+      boolean isEqual = now.uses().equals(last.uses());
+      idle = now.isRecounting() || last.isRecounting() ? 0 : idle + 1;
+      if (idle >= (isEqual ? 1 : IDLE_POLLS_MAX)) {
+        return now.uses();
+      }
+      stalled = isEqual ? stalled + 1 : 0;
+      last = now;
+    }
+    throw new IOException(
+        "the metaservers are still counting, but no total has changed for a minute;"
+            + " counting continues in the background: 'curvefs quota list' shows its progress,"
+            + " 'curvefs cluster' the health of the servers");
+  }
+}

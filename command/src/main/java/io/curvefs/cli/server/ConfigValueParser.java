@@ -1,0 +1,48 @@
+package io.curvefs.cli.server;
+
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Parses the text after {@code key =} in a configuration file. */
+final class ConfigValueParser {
+  private static final Pattern QUOTED =
+      Pattern.compile("([\"'])(.*?)\\1\\s*(#.*)?", Pattern.DOTALL);
+  private static final Pattern COMMENT = Pattern.compile("(^|\\s)#.*", Pattern.DOTALL);
+
+  private ConfigValueParser() {}
+
+  /**
+   * Strips surrounding whitespace, a trailing comment and quotes; quoted text is taken literally.
+   *
+   * @param isPath whether to expand {@code ~/} to the home directory
+   * @throws IllegalArgumentException if the value is invalid; the message is meant to follow the
+   *     key
+   */
+  static String parse(String written, boolean isPath) {
+    String text = written.strip();
+    if (text.startsWith("\"") || text.startsWith("'")) {
+      Matcher quoted = QUOTED.matcher(text);
+      if (!quoted.matches()) {
+        throw new IllegalArgumentException(
+            "has an opening quote but does not end with a closing one: " + text);
+      }
+      return requireNonEmpty(quoted.group(2));
+    }
+    String value = requireNonEmpty(COMMENT.matcher(text).replaceFirst("").strip());
+    if (isPath && (value.equals("~") || value.startsWith("~/"))) {
+      return System.getProperty("user.home") + value.substring(1);
+    }
+    if (isPath && value.startsWith("~")) {
+      throw new IllegalArgumentException(
+          "refers to a user's home directory: write the full path: " + value);
+    }
+    return value;
+  }
+
+  private static String requireNonEmpty(String value) {
+    if (value.isEmpty()) {
+      throw new IllegalArgumentException("has no value: add one, or remove the line");
+    }
+    return value;
+  }
+}

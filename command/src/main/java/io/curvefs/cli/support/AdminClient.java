@@ -1,0 +1,218 @@
+package io.curvefs.cli.support;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.BackupReply;
+import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.GetRouting;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Target;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+
+/**
+ * Sends one command's requests to a cluster's coordinator and to the leaders of its Raft groups.
+ */
+public final class AdminClient implements AutoCloseable {
+  /** Default request timeout; long enough for an election. */
+  public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
+
+  private static final GroupId COORDINATOR = new GroupId(0);
+
+  private final ClientCredentials credentials;
+  private final RpcClient rpc;
+  private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+  private final List<HostPort> servers;
+  private final LeaderClient leaders;
+  private volatile Routing routing = Routing.getDefaultInstance();
+
+  /** Creates a client that uses the current user's tokens. */
+  public AdminClient(List<HostPort> servers) {
+    this(servers, ClientCredentials.ofThisUser());
+  }
+
+  public AdminClient(List<HostPort> servers, ClientCredentials credentials) {
+    this.credentials = credentials;
+    this.rpc = new RpcClient(1, credentials);
+    this.servers = servers;
+    this.leaders = new LeaderClient(rpc, this::members, timer);
+  }
+
+  /** Returns the credentials, for further connections of the same command. */
+  public ClientCredentials credentials() {
+    return credentials;
+  }
+
+  private List<HostPort> members(GroupId group) {
+    if (group.equals(COORDINATOR)) {
+      return servers;
+    }
+    Routing known = routing;
+    List<Integer> ids =
+        known.getGroupsList().stream()
+            .filter(info -> info.getId() == group.value())
+            .flatMap(info -> info.getServersList().stream())
+            .toList();
+    return known.getServersList().stream()
+        .filter((ServerInfo server) -> ids.contains(server.getId()))
+        .map(LeaderClient::address)
+        .toList();
+  }
+
+  /**
+   * Sends a request to the coordinator and waits for the response.
+   *
+   * @throws IOException if the coordinator rejects the request or does not respond
+   */
+  public CoordinateReply callCoordinator(CoordinateRequest.Builder request, Duration timeout)
+      throws IOException {
+    try {
+      return await(
+          call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, timeout));
+    } catch (StatusException e) {
+      throw KnownClusters.ofThisUser().explain(e, servers);
+    }
+  }
+
+  /**
+   * Like {@link #callCoordinator}, for a request that older server versions do not support.
+   *
+   * @param remedy advice for the error message in that case
+   */
+  public CoordinateReply callCoordinatorIfSupported(
+      CoordinateRequest.Builder request, String remedy) throws IOException {
+    try {
+      return callCoordinator(request, DEFAULT_TIMEOUT);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
+        throw new IOException("the metaservers run an older version: " + remedy, e);
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * Fetches a file system and the locations of its groups, which {@link #read} requires.
+   *
+   * @throws IOException as for {@link #callCoordinator}
+   */
+  public Routing route(String fileSystem, Duration timeout) throws IOException {
+    Routing latest =
+        callCoordinator(
+                CoordinateRequest.newBuilder()
+                    .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem)),
+                timeout)
+            .getRouting();
+    routing = latest;
+    return latest;
+  }
+
+  /** Returns the named file system, or all for an empty name. Passwords in URIs are omitted. */
+  public List<FileSystemStatus> fileSystems(String name, Duration timeout) throws IOException {
+    ListFsRequest.Builder request = ListFsRequest.newBuilder().setName(name);
+    return callCoordinator(CoordinateRequest.newBuilder().setListFs(request), timeout)
+        .getFileSystemsList();
+  }
+
+  /** Sends a read request for a file system to the leader of a data group, asynchronously. */
+  public CompletableFuture<ReadReply> read(
+      int group, FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) {
+    request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
+    return call(new GroupId(group), RpcMethod.READ, request.build(), ReadReply.class, timeout);
+  }
+
+  /**
+   * Sends a read request to the leaders of all data groups of a file system in parallel.
+   *
+   * @param latest the result of {@link #route}
+   * @return the responses by group
+   */
+  public Map<Integer, ReadReply> readAll(
+      Routing latest, ReadRequest.Builder request, Duration timeout) throws IOException {
+    FileSystem fileSystem = latest.getFileSystem();
+    Map<Integer, CompletableFuture<ReadReply>> pending = new TreeMap<>();
+    for (int group : fileSystem.getPartitionGroupsList()) {
+      pending.computeIfAbsent(group, absent -> read(group, fileSystem, request, timeout));
+    }
+    Map<Integer, ReadReply> responses = new LinkedHashMap<>();
+    for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : pending.entrySet()) {
+      responses.put(each.getKey(), await(each.getValue()));
+    }
+    return responses;
+  }
+
+  /** Sends a backup request to the leader of any group, asynchronously. */
+  public CompletableFuture<BackupReply> backup(
+      GroupId group, BackupRequest request, Duration timeout) {
+    return call(group, RpcMethod.BACKUP, request, BackupReply.class, timeout);
+  }
+
+  /**
+   * Like {@link #backup(GroupId, BackupRequest, Duration)}, but to one server and without retries.
+   */
+  public CompletableFuture<BackupReply> backup(
+      HostPort server, BackupRequest request, Duration timeout) {
+    return rpc.call(server, RpcMethod.BACKUP, request, BackupReply.class, timeout);
+  }
+
+  /** Requests a server's identity, asynchronously. */
+  public CompletableFuture<HelloReply> hello(HostPort server, Duration timeout) {
+    return rpc.call(
+        server, RpcMethod.HELLO, HelloRequest.getDefaultInstance(), HelloReply.class, timeout);
+  }
+
+  private <T extends MessageLite> CompletableFuture<T> call(
+      GroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) {
+    return leaders.call(group, method, request, reply, Deadline.in(timeout));
+  }
+
+  /**
+   * Waits for a response.
+   *
+   * @throws StatusException if the request was rejected
+   */
+  public static <T> T await(CompletableFuture<T> answer) throws IOException {
+    try {
+      return answer.join();
+    } catch (CompletionException e) {
+      if (RpcErrors.unwrap(e) instanceof StatusException refused) {
+        throw refused;
+      }
+      throw e;
+    }
+  }
+
+  @Override
+  public void close() {
+    timer.shutdownNow();
+    rpc.close();
+  }
+}

@@ -1,0 +1,80 @@
+package io.curvefs.cli.support;
+
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.Volume;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+
+/** Fetches the status of file systems from the cluster and formats it for output. */
+public final class FileSystemStatusReport {
+  private FileSystemStatusReport() {}
+
+  public static List<FileSystemStatus> fetch(AdminCommand command, String name, Duration timeout)
+      throws IOException {
+    try (AdminClient client = command.connect()) {
+      return client.fileSystems(name, timeout);
+    }
+  }
+
+  public static String state(FileSystem fileSystem) {
+    return fileSystem.getState().name().toLowerCase(Locale.ROOT);
+  }
+
+  public static String dataLocation(FileSystem fileSystem) {
+    return fileSystem.hasVolumeStorage()
+        ? String.join(
+            ", ",
+            fileSystem.getVolumeStorage().getVolumesList().stream().map(Volume::getUri).toList())
+        : bucket(fileSystem);
+  }
+
+  public static String bucket(FileSystem fileSystem) {
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    String endpoint =
+        store.getEndpoint().isEmpty() ? "AWS S3 " + store.getRegion() : store.getEndpoint();
+    return endpoint + "/" + store.getBucket();
+  }
+
+  public static JsonObject describe(FileSystemStatus status) {
+    FileSystem fileSystem = status.getFileSystem();
+    JsonObject described = new JsonObject();
+    described.put("name", fileSystem.getName());
+    described.put("uuid", fileSystem.getUuid());
+    described.put("state", state(fileSystem));
+    if (fileSystem.hasVolumeStorage()) {
+      described.put("volumes", dataLocation(fileSystem));
+      described.put("pool_set", fileSystem.getVolumeStorage().getPoolSet());
+      described.put("quarantine_seconds", fileSystem.getVolumeStorage().getQuarantineSeconds());
+    } else {
+      described.put("bucket", bucket(fileSystem));
+      described.put(
+          "addressing_style", fileSystem.getObjectStore().getVirtualHost() ? "virtual" : "path");
+    }
+    return described
+        .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())
+        .with("partitions", fileSystem.getPartitionGroupsCount())
+        .with("cache_cluster", fileSystem.getCacheCluster())
+        .with("trash_seconds", fileSystem.getTrashSeconds())
+        .with(
+            "mounts",
+            status.getSessionsList().stream()
+                .map(
+                    session ->
+                        Map.of(
+                            "host",
+                            session.getHost(),
+                            "mount_point",
+                            session.getMountPoint(),
+                            "pid",
+                            session.getPid(),
+                            "read_only",
+                            session.getReadOnly()))
+                .toList());
+  }
+}

@@ -1,0 +1,97 @@
+package io.curvefs.cli.support;
+
+import io.curvefs.proto.ServerStatsReply;
+import io.curvefs.proto.ServerStatsRequest;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+
+/**
+ * Queries metaservers for their Raft counters and free disk space. Servers that do not respond
+ * quickly are skipped.
+ */
+public final class RaftStatsClient implements AutoCloseable {
+  private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(1);
+  private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(5);
+  private static final String RAFT = "curvefs.raft.";
+
+  /** The metric for the free bytes on the disk of a server's data directory. */
+  public static final String DISK_FREE = "curvefs.server.disk.free.bytes";
+
+  private final RpcClient rpc;
+  private final List<HostPort> servers;
+
+  public RaftStatsClient(List<HostPort> servers) {
+    this(servers, ClientCredentials.ofThisUser());
+  }
+
+  public RaftStatsClient(List<HostPort> servers, ClientCredentials passport) {
+    this.rpc = new RpcClient(1, passport);
+    this.servers = servers;
+  }
+
+  /** Returns the counters of each server that responds. */
+  public Map<HostPort, Map<String, Double>> read() {
+    Map<HostPort, Map<String, Double>> counters = new LinkedHashMap<>();
+    query(servers, ServerStatsRequest.getDefaultInstance(), RESPONSE_TIMEOUT)
+        .forEach((server, reply) -> counters.put(server, relevantCounters(reply.getValuesMap())));
+    return counters;
+  }
+
+  /**
+   * Makes each of these servers connect to the Raft ports of the others.
+   *
+   * @param ids by address
+   * @return for each server that responds, the ids that it cannot reach; none from older versions
+   */
+  public Map<HostPort, Set<Integer>> probe(Map<HostPort, Integer> ids) {
+    ServerStatsRequest request =
+        ServerStatsRequest.newBuilder().addAllProbeServers(ids.values()).build();
+    Map<HostPort, Set<Integer>> unreachable = new LinkedHashMap<>();
+    query(ids.keySet(), request, PROBE_TIMEOUT)
+        .forEach(
+            (server, reply) ->
+                unreachable.put(server, Set.copyOf(reply.getUnreachableServersList())));
+    return unreachable;
+  }
+
+  private Map<HostPort, ServerStatsReply> query(
+      Collection<HostPort> targets, ServerStatsRequest request, Duration timeout) {
+    Map<HostPort, CompletableFuture<ServerStatsReply>> asked = new LinkedHashMap<>();
+    for (HostPort server : targets) {
+      asked.put(
+          server, rpc.call(server, RpcMethod.STATS, request, ServerStatsReply.class, timeout));
+    }
+    Map<HostPort, ServerStatsReply> answers = new LinkedHashMap<>();
+    asked.forEach(
+        (server, answer) -> {
+          try {
+            answers.put(server, answer.join());
+          } catch (CompletionException e) {
+            return; // skip a server that is down or slow
+          }
+        });
+    return answers;
+  }
+
+  private static Map<String, Double> relevantCounters(Map<String, Double> values) {
+    Map<String, Double> chosen = new TreeMap<>(values);
+    chosen.keySet().removeIf(name -> !name.startsWith(RAFT) && !name.equals(DISK_FREE));
+    return chosen;
+  }
+
+  @Override
+  public void close() {
+    rpc.close();
+  }
+}

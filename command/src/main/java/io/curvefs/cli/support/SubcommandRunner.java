@@ -1,0 +1,131 @@
+package io.curvefs.cli.support;
+
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import java.io.BufferedOutputStream;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+
+/** Parses the command line and runs a subcommand of a program. */
+public final class SubcommandRunner {
+  private final Class<?> program;
+
+  /**
+   * Creates a runner.
+   *
+   * @param program the class whose annotation lists the subcommands
+   */
+  public SubcommandRunner(Class<?> program) {
+    this.program = program;
+  }
+
+  /** Runs the subcommand named by this process's arguments, and exits with its status. */
+  public void runAndExit(String... args) {
+    Locale.setDefault(Locale.ROOT); // scripts parse the numbers
+    System.setOut(rawPrintStream(FileDescriptor.out));
+    System.setErr(rawPrintStream(FileDescriptor.err));
+    System.exit(run(rawArguments(args)));
+  }
+
+  /** Returns a stream that prints file names as their raw bytes. */
+  private static PrintStream rawPrintStream(FileDescriptor descriptor) {
+    return new PrintStream(
+        new BufferedOutputStream(new FileOutputStream(descriptor)), true, FileNameCodec.CHARSET);
+  }
+
+  /**
+   * Rereads the arguments as raw bytes, because Java decodes them in the locale's charset and loses
+   * invalid bytes.
+   */
+  private static String[] rawArguments(String[] args) {
+    try {
+      List<String> all =
+          List.of(
+              FileNameCodec.of(Files.readAllBytes(Path.of("/proc/self/cmdline"))).split("\0", -1));
+      int end = all.size() - 1; // each argument ends with a NUL
+      return all.subList(end - args.length, end).toArray(new String[0]);
+    } catch (IOException e) {
+      return args; // /proc is unavailable
+    }
+  }
+
+  private static String text(Exception failure) {
+    return TerminalEscaper.escape(String.valueOf(failure.getMessage()));
+  }
+
+  /**
+   * Builds the command line. Loads only the named subcommand if there is one, because loading all
+   * of them is slow.
+   */
+  public CommandLine commandLineFor(String... args) {
+    Command all = annotation(program);
+    CommandSpec bare = CommandSpec.create().name(all.name());
+    if (args.length == 1 && List.of("--version", "-V").contains(args[0])) {
+      return new CommandLine(bare);
+    }
+    for (Class<?> command : all.subcommands()) {
+      if (args.length > 0 && annotation(command).name().equals(args[0])) {
+        return new CommandLine(bare).addSubcommand(command);
+      }
+    }
+    return new CommandLine(program);
+  }
+
+  private static Command annotation(Class<?> command) {
+    return Objects.requireNonNull(command.getAnnotation(Command.class));
+  }
+
+  /** Adds --help and --version to all commands, which share one version. */
+  private static CommandLine withStandardOptions(CommandLine command) {
+    command
+        .getCommandSpec()
+        .mixinStandardHelpOptions(true)
+        .versionProvider(SubcommandRunner::version);
+    CommandList.install(command);
+    command.getSubcommands().values().stream()
+        .distinct()
+        .forEach(SubcommandRunner::withStandardOptions);
+    return command;
+  }
+
+  private static String[] version() {
+    String version = SubcommandRunner.class.getPackage().getImplementationVersion();
+    return new String[] {"curvefs " + (version == null ? "(not packaged)" : version)};
+  }
+
+  /**
+   * Runs a command in this process. An expected failure is printed as one line on standard error.
+   *
+   * @return the exit status
+   */
+  public int run(String... args) {
+    return withStandardOptions(commandLineFor(args))
+        .registerConverter(Path.class, FileNameCodec::path)
+        .setUsageHelpWidth(110)
+        .setExecutionExceptionHandler(
+            (failure, command, parsed) -> {
+              if (failure instanceof IOException expected) {
+                command
+                    .getErr()
+                    .println("curvefs: " + text(FileErrorMessages.withReason(expected)));
+              } else if (failure instanceof IllegalArgumentException) {
+                command.getErr().println("curvefs: " + text(failure));
+              } else {
+                failure.printStackTrace(command.getErr());
+              }
+              return CommandLine.ExitCode.SOFTWARE;
+            })
+        .setCaseInsensitiveEnumValuesAllowed(true)
+        .execute(args);
+  }
+}

@@ -1,0 +1,39 @@
+package io.curvefs.cli.trash;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+
+/**
+ * A file or directory in the trash.
+ *
+ * @param path its former path, using the current names of its ancestors
+ */
+public record TrashEntry(ByteString path, Inode inode) {
+  static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
+  /** Returns the entry for an inode that was deleted from the given directory. */
+  static TrashEntry in(ByteString directory, Inode inode) {
+    return new TrashEntry(directory.concat(SLASH).concat(inode.getTrashed().getName()), inode);
+  }
+
+  public InodeId id() {
+    return new InodeId(inode.getId());
+  }
+
+  /** Returns the directory that it was deleted from. */
+  public InodeId parent() {
+    return new InodeId(inode.getTrashed().getParent());
+  }
+
+  public boolean isDirectory() {
+    return inode.getType() == FileType.DIRECTORY;
+  }
+
+  /** Returns the path as one printable line. */
+  public String text() {
+    return FileNameCodec.of(path.toByteArray()).replace("\n", "\\n");
+  }
+}

@@ -1,0 +1,52 @@
+package io.curvefs.cli.trash;
+
+import io.curvefs.client.meta.TrashClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.Inode;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Permanently deletes trash entries in batches. Not thread-safe. */
+public final class TrashPurger {
+  private final TrashClient trash;
+  private final long until;
+  private final Map<GroupId, List<Inode>> waiting = new HashMap<>();
+  private TrashTotals purged = TrashTotals.NONE;
+
+  /**
+   * Creates a purger.
+   *
+   * @param until entries deleted after this time are kept; in milliseconds since the epoch
+   */
+  public TrashPurger(TrashClient trash, long until) {
+    this.trash = trash;
+    this.until = until;
+  }
+
+  public void add(TrashEntry removed) throws StatusException {
+    if (removed.inode().getTrashed().getTime() <= until) {
+      List<Inode> some =
+          waiting.computeIfAbsent(trash.groupOf(removed.id()), group -> new ArrayList<>());
+      some.add(removed.inode());
+      purged = purged.plus(removed.inode());
+      if (some.size() == TrashClient.INODES_MAX) {
+        trash.empty(some);
+        some.clear();
+      }
+    }
+  }
+
+  /** Purges the remaining batches, and returns the totals of all purged entries. */
+  public TrashTotals finish() throws StatusException {
+    for (List<Inode> some : waiting.values()) {
+      if (!some.isEmpty()) {
+        trash.empty(some);
+      }
+    }
+    waiting.clear();
+    return purged;
+  }
+}

@@ -1,5 +1,0 @@
-/** Tables and progress bars for terminals, independent of the data that they show. */
-@NullMarked
-package io.curvefs.client.terminal;
-
-import org.jspecify.annotations.NullMarked;

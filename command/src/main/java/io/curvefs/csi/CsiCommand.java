@@ -1,0 +1,161 @@
+package io.curvefs.csi;
+
+import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.auth.TokenSource;
+import io.grpc.ServerServiceDefinition;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CountDownLatch;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** Runs the Kubernetes CSI driver, or the part of it that belongs in one pod. */
+@Command(
+    name = "csi",
+    description = {
+      "Run the Kubernetes CSI driver. It provides directories of file systems as"
+          + " Kubernetes volumes.",
+      "The Helm chart in deploy/ starts it; see docs/operating/kubernetes.md."
+    })
+public final class CsiCommand extends AdminCommand {
+  private static final String SCHEME = "unix://";
+  private static final String SESSION_NAME = "curvefs csi";
+
+  /** Maximum path length of a sockaddr_un. */
+  private static final int SOCKET_BYTES_MAX = 107;
+
+  /** The services that a process provides in addition to the identity service. */
+  enum CsiRole {
+    ALL,
+    CONTROLLER,
+    NODE,
+    MOUNTER
+  }
+
+  @Option(
+      names = "--endpoint",
+      required = true,
+      paramLabel = "SOCKET",
+      description = "Socket to listen on: PATH or unix://PATH.")
+  private String endpoint;
+
+  @Option(
+      names = "--role",
+      paramLabel = "ROLE",
+      description =
+          "controller, node, all (both; the default), or mounter, which runs a node's mounts.")
+  private CsiRole role = CsiRole.ALL;
+
+  @Option(
+      names = "--name",
+      paramLabel = "NAME",
+      defaultValue = "csi.curvefs.io",
+      description = "Driver name. Default: ${DEFAULT-VALUE}")
+  private String name;
+
+  @Option(
+      names = "--node-id",
+      paramLabel = "NAME",
+      description = "Name of this node, for the roles node and all.")
+  private String nodeId = "";
+
+  @Option(
+      names = "--mounter",
+      paramLabel = "SOCKET",
+      description =
+          "Socket of the node's mounter. Without it, mounts run in this container and stop"
+              + " with it.")
+  private @Nullable String mounter;
+
+  @Option(
+      names = "--state-dir",
+      paramLabel = "DIR",
+      defaultValue = "/var/lib/curvefs-csi",
+      description =
+          "Directory for the mounts' logs and write-back journals. Default: ${DEFAULT-VALUE}")
+  private Path state;
+
+  @Option(
+      names = "-o",
+      paramLabel = "OPT[,OPT=VALUE...]",
+      description =
+          "Mount options for all volumes, such as cache_dir; a volume's own options take"
+              + " precedence.")
+  private List<String> options = new ArrayList<>();
+
+  @Spec private CommandSpec command;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    Path socket = socket("--endpoint", endpoint);
+    List<ServerServiceDefinition> services = services();
+    CsiServer.warmUp();
+    CsiServer server = new CsiServer(socket, services);
+    Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));
+    System.out.println("serving CSI at " + socket);
+    new CountDownLatch(1).await(); // block until the process is terminated
+    return 0;
+  }
+
+  private List<ServerServiceDefinition> services() {
+    metaservers(); // a wrong address fails now rather than in each call
+    if (!options.isEmpty() && (mounter != null || role == CsiRole.CONTROLLER)) {
+      throw new IllegalArgumentException(
+          "this role does not mount anything: pass option -o to the mounter");
+    }
+    if (mounter != null && (role == CsiRole.CONTROLLER || role == CsiRole.MOUNTER)) {
+      throw new IllegalArgumentException("option --mounter is for the roles node and all");
+    }
+    ServerServiceDefinition identity =
+        CsiIdentityService.of(name, command.version()[0].replaceFirst("^curvefs ", ""));
+    return switch (role) {
+      case ALL -> List.of(identity, CsiControllerService.of(this::session), node());
+      case CONTROLLER -> List.of(identity, CsiControllerService.of(this::session));
+      case NODE -> List.of(identity, node());
+      case MOUNTER -> List.of(identity, CsiNodeService.ofMounter(localStager()));
+    };
+  }
+
+  private ServerServiceDefinition node() {
+    if (nodeId.isEmpty()) {
+      throw new IllegalArgumentException("node name missing: pass --node-id NAME");
+    }
+    return CsiNodeService.of(
+        nodeId,
+        mounter == null ? localStager() : new RemoteVolumeStager(socket("--mounter", mounter)));
+  }
+
+  private VolumeStager localStager() {
+    Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
+    Path tokenFile =
+        tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
+    return new LocalVolumeStager(
+        new LocalVolumeStager.StagerSettings(
+            metaservers(), commands, state.toAbsolutePath(), options, tokenFile),
+        this::session);
+  }
+
+  private MetaClient session(String fileSystem, String token) throws IOException {
+    return connect(
+        fileSystem,
+        SESSION_NAME,
+        token.isEmpty() ? tokens() : new TokenSource.TextSource(token, "the volume's secret"));
+  }
+
+  private static Path socket(String option, String text) {
+    String path = text.startsWith(SCHEME) ? text.substring(SCHEME.length()) : text;
+    if (!path.startsWith("/") || FileNameCodec.bytes(path).length > SOCKET_BYTES_MAX) {
+      throw new IllegalArgumentException(
+          "option %s must be an absolute path of up to %d bytes, or unix:// and one: %s"
+              .formatted(option, SOCKET_BYTES_MAX, text));
+    }
+    return Path.of(path);
+  }
+}

@@ -1,0 +1,194 @@
+package io.curvefs.csi;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.Csi.CapacityRange;
+import io.curvefs.proto.Csi.ControllerExpandVolumeRequest;
+import io.curvefs.proto.Csi.ControllerExpandVolumeResponse;
+import io.curvefs.proto.Csi.ControllerGetCapabilitiesResponse;
+import io.curvefs.proto.Csi.ControllerServiceCapability;
+import io.curvefs.proto.Csi.CreateVolumeRequest;
+import io.curvefs.proto.Csi.CreateVolumeResponse;
+import io.curvefs.proto.Csi.DeleteVolumeRequest;
+import io.curvefs.proto.Csi.ValidateVolumeCapabilitiesRequest;
+import io.curvefs.proto.Csi.ValidateVolumeCapabilitiesResponse;
+import io.curvefs.proto.Csi.Volume;
+import io.curvefs.proto.Csi.VolumeCapability;
+import io.grpc.ServerServiceDefinition;
+import io.grpc.Status;
+import java.io.IOException;
+import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The CSI controller service, which creates, expands and deletes dynamic volumes. It is stateless
+ * and mounts nothing.
+ */
+public final class CsiControllerService {
+  private static final Logger log = LoggerFactory.getLogger(CsiControllerService.class);
+
+  private final CsiSessionFactory sessions;
+  private final PerVolumeLock locks = new PerVolumeLock();
+
+  private CsiControllerService(CsiSessionFactory sessions) {
+    this.sessions = sessions;
+  }
+
+  public static ServerServiceDefinition of(CsiSessionFactory sessions) {
+    CsiControllerService controller = new CsiControllerService(sessions);
+    return new CsiServiceBuilder("Controller")
+        .addHandler(CsiMethods.CONTROLLER_CAPABILITIES, request -> capabilities())
+        .addHandler(CsiMethods.CREATE, controller::create)
+        .addVoidHandler(CsiMethods.DELETE, controller::delete)
+        .addHandler(CsiMethods.VALIDATE, controller::validate)
+        .addHandler(CsiMethods.EXPAND, controller::expand)
+        .build();
+  }
+
+  private static ControllerGetCapabilitiesResponse capabilities() {
+    ControllerGetCapabilitiesResponse.Builder capabilities =
+        ControllerGetCapabilitiesResponse.newBuilder();
+    capabilities
+        .addCapabilitiesBuilder()
+        .getRpcBuilder()
+        .setType(ControllerServiceCapability.RPC.Type.CREATE_DELETE_VOLUME);
+    capabilities
+        .addCapabilitiesBuilder()
+        .getRpcBuilder()
+        .setType(ControllerServiceCapability.RPC.Type.EXPAND_VOLUME);
+    return capabilities.build();
+  }
+
+  private CreateVolumeResponse create(CreateVolumeRequest request) throws IOException {
+    CsiException.require(!request.getName().isEmpty(), "name");
+    CsiException.require(request.getVolumeCapabilitiesCount() > 0, "volume_capabilities");
+    for (VolumeCapability capability : request.getVolumeCapabilitiesList()) {
+      CsiVolumeAccess.of(capability);
+    }
+    if (request.hasVolumeContentSource() || request.getAttributesCount() > 0) {
+      throw CsiException.invalid(
+          "data sources and attribute classes are not supported: omit dataSource and"
+              + " volumeAttributesClassName");
+    }
+    StorageClassParameters parameters = StorageClassParameters.of(request.getParametersMap());
+    CsiVolumeHandle handle =
+        CsiVolumeHandle.dynamic(parameters.fileSystem(), parameters.directory(), request.getName());
+    CapacityRange range = request.getCapacityRange();
+    long wanted = bytes(range);
+    long capacity =
+        withLockedDirectory(
+            handle, request.getSecretsMap(), directory -> directory.create(parameters, wanted));
+    if (!fits(capacity == 0 ? Long.MAX_VALUE : capacity, range)) {
+      throw new CsiException(
+          Status.Code.ALREADY_EXISTS,
+          handle + " already exists with a different capacity: " + capacity + " bytes");
+    }
+    log.info("{} exists with a capacity of {} bytes", handle, capacity);
+    return CreateVolumeResponse.newBuilder()
+        .setVolume(Volume.newBuilder().setVolumeId(handle.toString()).setCapacityBytes(capacity))
+        .build();
+  }
+
+  /** Deletes a dynamic volume. Any other ID succeeds without deleting anything. */
+  private void delete(DeleteVolumeRequest request) throws IOException {
+    CsiException.require(!request.getVolumeId().isEmpty(), "volume_id");
+    CsiVolumeHandle handle;
+    try {
+      handle = CsiVolumeHandle.parse(request.getVolumeId());
+    } catch (CsiException e) {
+      return;
+    }
+    if (!handle.isDynamic()) {
+      log.info("{} is a static volume: its directory is kept", handle);
+      return;
+    }
+    try {
+      locks.run(
+          handle,
+          () -> {
+            try (CsiVolumeDirectory directory =
+                new CsiVolumeDirectory(sessions, handle, request.getSecretsMap())) {
+              directory.delete();
+            }
+          });
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
+        throw e;
+      }
+    }
+    log.info("{} is deleted", handle);
+  }
+
+  private ValidateVolumeCapabilitiesResponse validate(ValidateVolumeCapabilitiesRequest request)
+      throws IOException {
+    CsiException.require(request.getVolumeCapabilitiesCount() > 0, "volume_capabilities");
+    withLockedDirectory(
+        CsiVolumeHandle.parse(request.getVolumeId()),
+        request.getSecretsMap(),
+        CsiVolumeDirectory::require);
+    ValidateVolumeCapabilitiesResponse.Builder response =
+        ValidateVolumeCapabilitiesResponse.newBuilder();
+    try {
+      for (VolumeCapability capability : request.getVolumeCapabilitiesList()) {
+        CsiVolumeAccess.of(capability);
+      }
+      response.getConfirmedBuilder().addAllVolumeCapabilities(request.getVolumeCapabilitiesList());
+    } catch (CsiException e) {
+      response.setMessage(String.valueOf(e.getMessage()));
+    }
+    return response.build();
+  }
+
+  /** Raises the quota. Mounts pick it up automatically, so no node expansion is needed. */
+  private ControllerExpandVolumeResponse expand(ControllerExpandVolumeRequest request)
+      throws IOException {
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    long wanted = bytes(request.getCapacityRange());
+    CsiException.require(wanted > 0, "capacity_range");
+    if (!handle.isDynamic()) {
+      throw CsiException.invalid(
+          handle + " is a static volume: 'curvefs quota set' changes its limit");
+    }
+    long capacity =
+        withLockedDirectory(handle, request.getSecretsMap(), directory -> directory.expand(wanted));
+    if (!fits(capacity, request.getCapacityRange())) {
+      throw new CsiException(
+          Status.Code.OUT_OF_RANGE,
+          handle + " already has " + capacity + " bytes and cannot shrink");
+    }
+    log.info("{} now has a capacity of {} bytes", handle, capacity);
+    return ControllerExpandVolumeResponse.newBuilder().setCapacityBytes(capacity).build();
+  }
+
+  @CanIgnoreReturnValue
+  private <T> T withLockedDirectory(
+      CsiVolumeHandle handle,
+      Map<String, String> secrets,
+      CsiServiceBuilder.CallHandler<CsiVolumeDirectory, T> work)
+      throws IOException {
+    return locks.call(
+        handle,
+        () -> {
+          try (CsiVolumeDirectory directory = new CsiVolumeDirectory(sessions, handle, secrets)) {
+            return work.handle(directory);
+          }
+        });
+  }
+
+  /** Returns the quota for a capacity range; 0 if none is requested. */
+  private static long bytes(CapacityRange range) throws CsiException {
+    long required = range.getRequiredBytes();
+    if (required < 0 || range.getLimitBytes() < 0 || !fits(required, range)) {
+      throw CsiException.invalid(
+          "capacity_range is negative, or its limit is below what is required");
+    }
+    return required > 0 ? required : range.getLimitBytes();
+  }
+
+  private static boolean fits(long bytes, CapacityRange range) {
+    return bytes >= range.getRequiredBytes()
+        && (range.getLimitBytes() == 0 || bytes <= range.getLimitBytes());
+  }
+}

@@ -1,0 +1,79 @@
+package io.curvefs.csi;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.grpc.Status;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Allows one call at a time per volume or path, so a hung call ties up only one thread however
+ * often it is retried. Thread-safe.
+ */
+final class PerVolumeLock {
+  private static final Duration WAIT_MAX = Duration.ofSeconds(20);
+
+  @GuardedBy("this")
+  private final Set<Object> locked = new HashSet<>();
+
+  /** Work that runs while the lock is held. */
+  @FunctionalInterface
+  interface LockedCall<T> {
+    T run() throws IOException;
+  }
+
+  /** Like {@link LockedCall}, without a result. */
+  @FunctionalInterface
+  interface LockedAction {
+    void run() throws IOException;
+  }
+
+  /**
+   * Runs the work while holding the subject's lock.
+   *
+   * @throws CsiException ABORTED if an earlier call holds the lock for too long
+   */
+  <T> T call(Object subject, LockedCall<T> work) throws IOException {
+    acquire(subject);
+    try {
+      return work.run();
+    } finally {
+      release(subject);
+    }
+  }
+
+  /** Like {@link #call}, without a result. */
+  void run(Object subject, LockedAction task) throws IOException {
+    acquire(subject);
+    try {
+      task.run();
+    } finally {
+      release(subject);
+    }
+  }
+
+  private synchronized void acquire(Object subject) throws CsiException {
+    long end = System.nanoTime() + WAIT_MAX.toNanos();
+    while (!locked.add(subject)) {
+      long left = end - System.nanoTime();
+      if (left <= 0) {
+        throw new CsiException(
+            Status.Code.ABORTED,
+            "an earlier call for " + subject + " is still in progress: try again later");
+      }
+      try {
+        TimeUnit.NANOSECONDS.timedWait(this, left);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new CsiException(Status.Code.ABORTED, "interrupted");
+      }
+    }
+  }
+
+  private synchronized void release(Object subject) {
+    locked.remove(subject);
+    notifyAll();
+  }
+}

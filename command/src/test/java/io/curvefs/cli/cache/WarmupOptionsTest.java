@@ -1,0 +1,60 @@
+package io.curvefs.cli.cache;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.cli.Curvefs;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** What 'curvefs warmup' refuses before it looks for a mount. */
+class WarmupOptionsTest {
+  private static String refusal(String... arguments) {
+    PrintStream before = System.err;
+    ByteArrayOutputStream said = new ByteArrayOutputStream();
+    try (PrintStream err = new PrintStream(said, true, StandardCharsets.UTF_8)) {
+      System.setErr(err);
+      assertThat(Curvefs.run(arguments)).isNotZero();
+    } finally {
+      System.setErr(before);
+    }
+    return said.toString(StandardCharsets.UTF_8);
+  }
+
+  @Test
+  void a_look_that_broke_has_counted_nothing() {
+    WarmupJobStatus broken =
+        new WarmupJobStatus(
+            7,
+            WarmupJobRequest.of(WarmupJobKind.CHECK, "/", WarmupTarget.BOTH),
+            WarmupJobState.BROKEN,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            "the disk is full",
+            List.of());
+    assertThatThrownBy(() -> BlockingWarmupJob.requireDone(broken))
+        .hasMessage("job 7 is broken: the disk is full");
+  }
+
+  @Test
+  void a_window_of_nothing_is_no_window() {
+    assertThat(refusal("warmup", "add", "--order", "none", "--window", "0"))
+        .isEqualTo("curvefs: option --window must be above 0\n");
+  }
+}

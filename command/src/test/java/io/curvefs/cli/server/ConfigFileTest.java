@@ -1,0 +1,107 @@
+package io.curvefs.cli.server;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_16;
+import static java.nio.charset.StandardCharsets.UTF_16LE;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.nio.charset.Charset;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import picocli.CommandLine;
+
+class ConfigFileTest {
+  @TempDir private Path directory;
+
+  private String dataDirectory(String text, Charset encoding) throws IOException {
+    Path file = Files.write(directory.resolve("config"), text.getBytes(encoding));
+    CommandLine command = new CommandLine(new MetaServerCommand());
+    return new ConfigFile(file, command)
+        .defaultValue(command.getCommandSpec().findOption("--data-dir"));
+  }
+
+  private String dataDirectory(String text) throws IOException {
+    return dataDirectory(text, UTF_8);
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "data-dir=/data",
+        "data-dir = /data \t",
+        "data-dir: /data",
+        "data-dir /data",
+        "data-dir = /data # on the new disk",
+        "data-dir = \"/data\"",
+        "data-dir = '/data' # quoted",
+        "data-dir = /data\r\nid = 1\r\n",
+        "data-dir = \\\n  /data",
+        "# a comment that ends with \\\ndata-dir = /data",
+        "data-dir = /data\ndata-dir = /data",
+        "\uFEFFdata-dir = /data"
+      })
+  void a_value_is_what_a_person_reads(String text) throws IOException {
+    assertThat(dataDirectory(text)).isEqualTo("/data");
+    assertThat(dataDirectory("\uFEFF" + text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
+    assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16)).isEqualTo("/data");
+    assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"no-auth", "open"})
+  void an_option_can_be_set_by_any_of_its_names(String key) throws IOException {
+    Path file = Files.writeString(directory.resolve("config"), key + " = true");
+    CommandLine command = new CommandLine(new MetaServerCommand());
+    assertThat(
+            new ConfigFile(file, command)
+                .defaultValue(command.getCommandSpec().findOption("--no-auth")))
+        .isEqualTo("true");
+  }
+
+  @Test
+  void what_stands_in_quotes_or_without_a_blank_before_it_belongs_to_the_value()
+      throws IOException {
+    assertThat(dataDirectory("data-dir = \"/data # 1 \"")).isEqualTo("/data # 1 ");
+    assertThat(dataDirectory("data-dir = /data#1")).isEqualTo("/data#1");
+  }
+
+  @Test
+  void the_home_directory_is_found() throws IOException {
+    assertThat(dataDirectory("data-dir = ~/meta"))
+        .isEqualTo(System.getProperty("user.home") + "/meta");
+  }
+
+  @Test
+  void a_comment_in_another_encoding_harms_nothing_and_a_value_is_refused() throws IOException {
+    assertThat(dataDirectory("# für alle\ndata-dir = /data", ISO_8859_1)).isEqualTo("/data");
+    assertThatThrownBy(() -> dataDirectory("id = 1\ndata-dir = /für", ISO_8859_1))
+        .hasMessageContainingAll("line 2", "UTF-8");
+  }
+
+  @Test
+  void what_could_mean_two_things_is_refused_with_its_line() {
+    assertThatThrownBy(() -> dataDirectory("data-dir = /a\n\ndata-dir = /b"))
+        .hasMessageContainingAll("line 3", "'/b'", "'/a' in line 1");
+    assertThatThrownBy(() -> dataDirectory("data-dir = \"/a")).hasMessageContaining("quote");
+    assertThatThrownBy(() -> dataDirectory("data-dir = # later")).hasMessageContaining("no value");
+    assertThatThrownBy(() -> dataDirectory("data-dir = ~meta/x")).hasMessageContaining("home");
+    assertThatThrownBy(() -> dataDirectory("data-dri = /data"))
+        .hasMessageContainingAll("line 1", "'data-dri'", "did you mean 'data-dir'?");
+  }
+
+  @Test
+  void a_directory_that_an_earlier_version_made_of_the_same_line_is_not_passed_over()
+      throws IOException {
+    Path taken = Files.createDirectory(directory.resolve("data "));
+    assertThatThrownBy(() -> dataDirectory("data-dir = " + taken))
+        .hasMessageContainingAll("line 1", "'" + taken + "'", "quotes");
+    assertThat(dataDirectory("data-dir = '" + taken + "'")).isEqualTo(taken.toString());
+  }
+}

@@ -1,0 +1,128 @@
+package io.curvefs.e2e.cache;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Random;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Files that the kernel reads from the disk cache by itself. Needs Linux 6.9. */
+@Timeout(300)
+class PassthroughTest {
+  private static final String BYTES = "curvefs.fuse.bytes.read";
+  private static final String LOCAL_OPENS = "curvefs.fuse.opens.local";
+  private static final String GETS = "curvefs.s3.requests{verb=GET}";
+  private static final Duration SOON = Duration.ofSeconds(60);
+
+  /** Of more than one block. */
+  private static final byte[] SHARD = new byte[(5 << 20) + 12_345];
+
+  private static Mount writer;
+  private static Mount trainer;
+
+  @BeforeAll
+  static void mount() {
+    new Random(5).nextBytes(SHARD);
+    writer = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,passthrough");
+  }
+
+  @AfterAll
+  static void unmount() {
+    trainer.unmount();
+    writer.unmount();
+  }
+
+  @Test
+  void what_was_warmed_is_read_without_a_request() throws IOException {
+    Files.createDirectory(writer.path("set"));
+    Files.write(writer.path("set/shard"), SHARD);
+    Files.writeString(writer.path("set/small"), "a label");
+    Path set = trainer.path("set");
+    InProcessCommand.curvefs("warmup", "add", set).ok();
+    double opens = trainer.counted(LOCAL_OPENS);
+    double bytes = trainer.counted(BYTES);
+    for (int epoch = 1; epoch <= 3; epoch++) {
+      assertThat(Files.readAllBytes(set.resolve("shard"))).isEqualTo(SHARD);
+      assertThat(set.resolve("small")).hasContent("a label");
+      assertThat(trainer.counted(LOCAL_OPENS) - opens).isEqualTo(2 * epoch);
+    }
+    assertThat(trainer.counted(BYTES)).isEqualTo(bytes);
+    assertThat(InProcessCommand.curvefs("warmup", "check", set).ok().out()).contains("100");
+  }
+
+  @Test
+  void a_small_file_of_an_earlier_mount_is_checked_once_and_then_read_without_a_request()
+      throws IOException {
+    Files.writeString(writer.path("earlier"), "a label");
+    InProcessCommand.curvefs("warmup", "add", trainer.path("earlier")).ok();
+    trainer.unmount();
+    trainer.mount();
+    for (int epoch = 0; epoch < 3; epoch++) {
+      assertThat(trainer.path("earlier")).hasContent("a label");
+      assertThat(trainer.counted(LOCAL_OPENS)).isEqualTo(epoch);
+      assertThat(trainer.counted(BYTES)).isEqualTo("a label".length());
+    }
+    assertThat(trainer.counted(GETS)).isZero();
+  }
+
+  @Test
+  void a_cached_file_that_has_more_than_the_content_is_not_read_by_the_kernel() throws IOException {
+    String content = "a label of a length that no other file has";
+    Files.writeString(writer.path("longer"), content);
+    InProcessCommand.curvefs("warmup", "add", trainer.path("longer")).ok();
+    double opens = trainer.counted(LOCAL_OPENS);
+    assertThat(
+            Shell.bash(
+                SharedCluster.get().directory(),
+                "find . -path '*/blocks/*' -size "
+                    + content.length()
+                    + "c -print -exec sh -c 'echo tail >> $0' {} ';'"))
+        .isNotEmpty();
+    assertThat(trainer.path("longer")).hasContent(content);
+    assertThat(trainer.counted(LOCAL_OPENS)).isEqualTo(opens);
+  }
+
+  @Test
+  void what_was_read_is_read_by_the_kernel_the_next_time_and_stays_as_it_was_while_it_is_open()
+      throws IOException {
+    Files.write(writer.path("shard"), SHARD);
+    Path shard = trainer.path("shard");
+    double bytes = trainer.counted(BYTES);
+    double opens = trainer.counted(LOCAL_OPENS);
+    assertThat(Files.readAllBytes(shard)).isEqualTo(SHARD);
+    assertThat(trainer.counted(BYTES) - bytes).isEqualTo(SHARD.length);
+    Await.until(
+        "an open that the kernel serves",
+        SOON,
+        () -> {
+          assertThat(Files.readAllBytes(shard)).isEqualTo(SHARD);
+          return trainer.counted(LOCAL_OPENS) > opens;
+        });
+
+    byte[] changed = SHARD.clone();
+    changed[4_000_000]++;
+    try (InputStream reader = Files.newInputStream(shard)) {
+      Files.write(writer.path("shard"), changed);
+      assertThat(Files.readAllBytes(shard)).as("while it is open").isEqualTo(SHARD);
+      assertThat(reader.readAllBytes()).isEqualTo(SHARD);
+    }
+    Await.until(
+        "the change, once nobody has it open",
+        SOON,
+        () -> Files.readAllBytes(shard)[4_000_000] == changed[4_000_000]);
+    assertThat(Files.readAllBytes(shard)).isEqualTo(changed);
+  }
+}

@@ -1,0 +1,104 @@
+package io.curvefs.e2e.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+class QuickstartTest {
+  private Path directory;
+  private Path mount;
+  private Path data;
+
+  @BeforeEach
+  void prepare() throws IOException {
+    directory = Files.createTempDirectory("curvefs-quickstart");
+    mount = directory.resolve("mount");
+    data = directory.resolve("data");
+  }
+
+  @AfterEach
+  void stop() throws IOException {
+    Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge");
+    Files.deleteIfExists(mount);
+    Files.delete(directory);
+  }
+
+  private String quickstart() {
+    return Shell.run(Checkout.CURVEFS, "quickstart", "--mount", mount, "--data", data).ok().out();
+  }
+
+  @Test
+  void it_starts_what_is_missing_and_measures_and_stop_ends_all_of_it() throws IOException {
+    String first = quickstart();
+    assertThat(first)
+        .contains("S3 store     started", "metaserver   started", "mount        started")
+        .containsPattern("\nwrite +\\d+ ")
+        .containsPattern("\ncold +\\d+ ")
+        .containsPattern("\nwarm, page cache +\\d+ ")
+        .contains("curvefs stop --data " + data);
+    assertThat(Shell.bash(mount, "find . -type f | wc -l").strip()).isEqualTo("1003");
+    Files.writeString(mount.resolve("mine"), "kept");
+
+    kill(MountHandle.containing(mount).pid());
+    kill(Long.parseLong(Files.readString(data.resolve("run/metaserver.pid")).strip()));
+    String second = quickstart();
+    assertThat(second)
+        .contains("S3 store     already running", "metaserver   started", "mount        started")
+        .contains("'quickstart' exists")
+        .doesNotContainPattern("\nwrite +\\d+ ");
+    assertThat(Files.readString(mount.resolve("mine"))).isEqualTo("kept");
+
+    assertThat(Shell.run(Checkout.CURVEFS, "stop", "--data", data).ok().out())
+        .contains("mount        unmounted", "metaserver   stopped", "S3 store     stopped");
+    assertThat(MountTable.at(mount)).isEmpty();
+    assertThat(mount).as("where programs might go on writing").doesNotExist();
+    assertThat(Shell.tryBash(directory, "pgrep -f " + data).out()).isEmpty();
+
+    Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge").ok();
+    assertThat(data).doesNotExist();
+  }
+
+  private static void kill(long pid) {
+    ProcessHandle process = ProcessHandle.of(pid).orElseThrow();
+    process.destroyForcibly();
+    Mount.awaitEnd(process);
+  }
+
+  @Tag("long")
+  @Test
+  void after_a_stop_it_goes_on_with_what_was_there() throws IOException {
+    quickstart();
+    Files.writeString(mount.resolve("mine"), "kept");
+    Shell.run(Checkout.CURVEFS, "stop", "--data", data).ok();
+
+    assertThat(quickstart()).contains("S3 store     started", "'quickstart' exists");
+    assertThat(Files.readString(mount.resolve("mine"))).isEqualTo("kept");
+    assertThat(quickstart())
+        .contains("S3 store     already running", "metaserver   already running")
+        .contains("mount        already running");
+  }
+
+  @Test
+  void a_mount_point_with_files_in_it_is_left_alone() throws IOException {
+    Files.createDirectory(mount);
+    Path file = Files.writeString(mount.resolve("mine"), "mine");
+
+    assertThat(
+            Shell.run(Checkout.CURVEFS, "quickstart", "--mount", mount, "--data", data)
+                .oneLineError())
+        .contains(mount + " is not empty", "--mount");
+    assertThat(Shell.tryBash(directory, "pgrep -f " + data).out()).isEmpty();
+    Files.delete(file);
+  }
+}

@@ -1,0 +1,111 @@
+package io.curvefs.e2e.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.ServerCounters;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** {@code curvefs trash} beside a mount. */
+@Tag("volumes")
+@Timeout(300)
+class TrashTest {
+  private static final Duration FREED_MAX = Duration.ofSeconds(60);
+
+  private final Cluster cluster = SharedCluster.get();
+
+  private static JsonNode json(Shell.Result result) {
+    return JsonMapper.shared().readTree(result.ok().out());
+  }
+
+  @Test
+  void a_removed_tree_comes_back_and_what_is_let_go_frees_its_space() throws IOException {
+    String name = "trash";
+    cluster.createFileSystem(name, "--trash", "7d");
+    Mount mount = cluster.mount(name);
+    Shell.bash(
+        mount.root(),
+        """
+        mkdir -p tree/a/b
+        head -c 5M /dev/urandom > tree/a/big
+        echo small > tree/a/b/small
+        ln -s a/big tree/link
+        stat -c '%%n %%i %%a %%s %%Y' tree/a/big tree/a/b/small tree/link > ../stat-%1$s
+        md5sum tree/link tree/a/b/small > ../sums-%1$s
+        echo old > note
+        rm -r tree
+        """
+            .formatted(name));
+    double entries = ServerCounters.raftEntries(cluster);
+    Files.delete(mount.path("note"));
+    assertThat(ServerCounters.raftEntries(cluster) - entries).as("entries of an unlink").isOne();
+
+    JsonNode listed = json(cluster.trash("list", name, "--json"));
+    assertThat(listed.findValuesAsString("path")).containsExactly("/note", "/tree");
+    assertThat(listed.at("/1/files").asInt()).isEqualTo(3);
+    assertThat(listed.at("/1/bytes").asLong()).isEqualTo((5 << 20) + 6);
+    JsonNode info = json(cluster.fs("info", name, "--json"));
+    assertThat(info.at("/trash_bytes").asLong()).isGreaterThanOrEqualTo((5 << 20) + 6 + 4);
+
+    Shell.bash(mount.root(), "echo new > note");
+    assertThat(cluster.trash("restore", name, "/tree").ok().out())
+        .isEqualTo("restored 3 files (5.0 MiB) and 3 directories\n");
+    assertThat(cluster.trash("restore", name, "/note").oneLineError()).contains("--to DIR");
+    mount.dropCaches();
+    Shell.bash(
+        mount.root(),
+        """
+        stat -c '%%n %%i %%a %%s %%Y' tree/a/big tree/a/b/small tree/link | diff ../stat-%1$s -
+        md5sum --quiet -c ../sums-%1$s
+        rm -r tree note
+        """
+            .formatted(name));
+
+    assertThat(cluster.trash("empty", name, "/note").ok().out()).contains("2 files (8 B)");
+    cluster.fs("set", name, "--trash", "off").ok();
+    assertThat(cluster.trash("list", name).oneLineError()).contains("--trash 7d");
+    Await.until(
+        "nothing of it is left",
+        FREED_MAX,
+        () ->
+            Storage.CHOSEN == Storage.VOLUME
+                ? cluster.usage(name).used() == 0
+                : cluster.objects().stream()
+                    .noneMatch(
+                        object ->
+                            object.toString().contains(info.at("/uuid").asString() + "/data/")));
+    mount.unmount();
+  }
+
+  /** By the command itself: what Java makes of arguments depends on the locale. */
+  @Test
+  void a_name_that_is_not_utf_8_comes_back() {
+    String name = "trash-names";
+    cluster.createFileSystem(name, "--trash", "7d");
+    Mount mount = cluster.mount(name);
+    Shell.bash(
+        mount.root(),
+        """
+        export LC_ALL=C
+        mkdir $'d\\xe9'; touch $'d\\xe9/gbk\\xd6\\xd0' $'d\\xe9/\\xc3\\xbc'
+        rm -r $'d\\xe9'
+        %s trash restore %s $'/d\\xe9' --meta %s
+        ls $'d\\xe9/gbk\\xd6\\xd0' $'d\\xe9/\\xc3\\xbc'
+        """
+            .formatted(Checkout.CURVEFS, name, cluster.addresses()));
+    mount.unmount();
+  }
+}

@@ -1,0 +1,351 @@
+package io.curvefs.e2e.deploy;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.KubeNode;
+import io.curvefs.e2e.fixture.Kubelet;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.localcluster.LocalClusterCommands;
+import io.grpc.Status;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The driver for Kubernetes, over its socket, with processes in namespaces as its pods. */
+class CsiTest {
+  private static final Duration SOON = Duration.ofMinutes(2);
+  private static final long MIB = 1 << 20;
+
+  private static String fileSystem;
+  private static String token;
+  private static KubeNode node;
+  private static KubeNode.Container mounter;
+  private static KubeNode.Container driver;
+  private static Kubelet kubelet;
+
+  @BeforeAll
+  static void start() throws IOException {
+    fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
+    token = newToken("--fs", fileSystem);
+    node = new KubeNode(SharedCluster.get());
+    mounter = node.startMounter();
+    driver = node.startDriver();
+    kubelet = new Kubelet(node, token);
+  }
+
+  @AfterAll
+  static void stop() {
+    kubelet.close();
+    node.close();
+  }
+
+  private static String newToken(String... options) {
+    return SharedCluster.get()
+        .members(LocalClusterCommands.line("token", "create", List.of(options)).toArray())
+        .ok()
+        .out()
+        .strip();
+  }
+
+  private static String create(String name, long bytes) {
+    return kubelet.create(name, bytes, Map.of("fileSystem", fileSystem));
+  }
+
+  @Test
+  void a_pod_writes_and_reads_within_its_quota_while_the_driver_is_killed_and_started_again()
+      throws IOException {
+    Kubelet.Claim claim = kubelet.stage(create("pvc-1", 4 * MIB), "noexec", "cache_size=0");
+    Path target = kubelet.publish(claim, false);
+    Path readOnly = kubelet.publish(claim, true);
+    assertThat(node.mounts().get(target)).contains("rw", "noexec", "nosuid", "nodev");
+    assertThat(node.mounts().get(readOnly)).contains("ro", "noexec", "nosuid", "nodev");
+
+    node.runPod(target, "head -c 1M /dev/urandom > data; md5sum < data > sum").ok();
+    assertThat(node.runPod(target, "truncate -s 5M large").err()).contains("Disk quota exceeded");
+    assertThat(node.runPod(readOnly, "md5sum < data | cmp - sum && touch new").err())
+        .contains("Read-only file system");
+    assertThat(kubelet.stats(claim, target).get(0).getTotal()).isEqualTo(4 * MIB);
+    assertThat(kubelet.expand(claim.id(), 8 * MIB)).isEqualTo(8 * MIB);
+    assertThat(kubelet.expand(claim.id(), MIB)).isEqualTo(8 * MIB);
+    Await.until(
+        "the new quota", SOON, () -> kubelet.stats(claim, target).get(0).getTotal() == 8 * MIB);
+    node.runPod(target, "truncate -s 5M large").ok();
+
+    // Each round opens a file and writes to one that stays open: both need the mount's process.
+    KubeNode.Container pod =
+        node.startPod(
+            target,
+            "round",
+            "exec 3> rounds; while md5sum < data | cmp - sum; do echo >&3; echo round; sleep 0.1; done");
+    driver.kill();
+    long rounds = pod.log().lines().count();
+    Await.until("rounds without a driver", SOON, () -> pod.log().lines().count() > rounds + 3);
+    driver = node.startDriver();
+    Map<Path, List<String>> mounts = node.mounts();
+    kubelet.stage(claim);
+    kubelet.publish(claim, target, false);
+    kubelet.publish(claim, readOnly, true);
+    assertThat(Kubelet.refusal(() -> kubelet.publish(claim, target, true)))
+        .isEqualTo(Status.Code.ALREADY_EXISTS);
+    assertThat(node.mounts()).isEqualTo(mounts);
+    assertThat(pod.init().isAlive()).isTrue();
+    assertThat(pod.log().lines()).containsOnly("round");
+    pod.kill();
+
+    kubelet.release(claim, target, readOnly);
+    kubelet.release(claim, target, readOnly);
+    assertThat(node.mounts()).doesNotContainKeys(claim.staging(), target, readOnly);
+    assertThat(target).doesNotExist();
+    assertThat(mounter.processes(claim.staging())).isEmpty();
+  }
+
+  @Test
+  void only_what_the_driver_has_made_is_deleted_and_no_link_is_followed() throws IOException {
+    String id = create("pvc-2", MIB);
+    assertThat(create("pvc-2", MIB))
+        .isEqualTo(id)
+        .isEqualTo("dynamic:" + fileSystem + "/kubernetes/pvc-2");
+    Kubelet.Claim root = kubelet.stage(fileSystem + "/");
+    String inRoot = "cd " + root.staging() + "; ";
+    node.run(
+            "bash",
+            "-ec",
+            inRoot
+                + """
+                mkdir -p sets kubernetes/taken kubernetes/pvc-2/a/b/c
+                echo kept > sets/file
+                ln -s sets link
+                touch kubernetes/pvc-2/a/{1..30}
+                ln -s ../../sets kubernetes/pvc-2/link
+                """)
+        .ok();
+
+    kubelet.delete(fileSystem + "/");
+    kubelet.delete(fileSystem + "/sets");
+    kubelet.delete("dynamic:" + fileSystem + "/");
+    kubelet.delete("dynamic:" + fileSystem + "/link");
+    kubelet.delete(id + "/../../sets");
+    assertThat(Kubelet.refusal(() -> kubelet.delete("dynamic:" + fileSystem + "/sets")))
+        .isEqualTo(Status.Code.FAILED_PRECONDITION);
+    assertThat(Kubelet.refusal(() -> create("taken", MIB))).isEqualTo(Status.Code.ALREADY_EXISTS);
+    assertThat(
+            Kubelet.refusal(
+                () ->
+                    kubelet.create(
+                        "v", MIB, Map.of("fileSystem", fileSystem, "directory", "/link"))))
+        .isEqualTo(Status.Code.INVALID_ARGUMENT);
+    assertThat(Kubelet.refusal(() -> kubelet.stage(fileSystem + "/link")))
+        .isEqualTo(Status.Code.NOT_FOUND);
+    assertThat(
+            Kubelet.refusal(
+                () -> kubelet.stage(new Kubelet.Claim(id, root.staging(), root.capability()))))
+        .isEqualTo(Status.Code.ALREADY_EXISTS);
+    kubelet.delete(id);
+    kubelet.delete(id);
+
+    Await.until(
+        "the volume's end",
+        SOON,
+        () -> node.run("bash", "-c", inRoot + "test ! -e kubernetes/pvc-2").exit() == 0);
+    assertThat(node.run("bash", "-ec", inRoot + "cat sets/file; ls -d kubernetes/taken").ok().out())
+        .isEqualTo("kept\nkubernetes/taken\n");
+    kubelet.release(root);
+  }
+
+  @Test
+  void a_dead_mount_is_staged_anew_when_it_is_published_again() throws IOException {
+    Kubelet.Claim claim = kubelet.stage(create("pvc-3", MIB));
+    Path target = kubelet.publish(claim, false);
+    node.runPod(target, "echo before > file").ok();
+
+    assertThat(
+            mounter.init().descendants().flatMap(process -> KubeNode.arguments(process).stream()))
+        .isNotEmpty()
+        .noneMatch(argument -> argument.contains(token));
+    assertThat(mounter.log() + driver.log()).contains(claim.id()).doesNotContain(token);
+    assertThat(Shell.run("grep", "-rlF", token, node.state()).exit()).as("not found").isOne();
+
+    killMount(claim);
+    assertThat(node.run("cat", target.resolve("file")).err()).contains("not connected");
+    kubelet.publish(claim, target, false);
+    assertThat(node.runPod(target, "cat file").ok().out()).isEqualTo("before\n");
+
+    killMount(claim);
+    kubelet.release(claim, target);
+    assertThat(node.mounts()).doesNotContainKeys(claim.staging(), target);
+  }
+
+  @Test
+  void each_call_needs_a_token_that_allows_it() {
+    String id = create("pvc-7", MIB);
+    Map<String, String> parameters = Map.of("fileSystem", fileSystem);
+    try (Kubelet none = new Kubelet(node, "");
+        Kubelet wrong = new Kubelet(node, "no token");
+        Kubelet reader = new Kubelet(node, newToken("--fs", fileSystem, "--read-only"))) {
+      assertThat(
+              List.of(
+                  Kubelet.refusal(() -> none.create("v", MIB, parameters)),
+                  Kubelet.refusal(() -> none.stage(id)),
+                  Kubelet.refusal(() -> wrong.delete(id))))
+          .containsOnly(Status.Code.UNAUTHENTICATED);
+      assertThat(Kubelet.refusal(() -> reader.delete(id))).isEqualTo(Status.Code.PERMISSION_DENIED);
+    }
+    assertThat(kubelet.expand(id, 2 * MIB)).isEqualTo(2 * MIB);
+  }
+
+  @Test
+  void a_driver_has_loaded_what_a_connection_needs_before_it_serves(@TempDir Path directory)
+      throws Exception {
+    Path classes = directory.resolve("classes");
+    ProcessBuilder command =
+        Checkout.process(
+            LocalClusterCommands.line(
+                List.of(Checkout.CURVEFS, "csi", "--role", "controller"),
+                List.of("--endpoint", directory.resolve("csi.sock")),
+                List.of("--meta", SharedCluster.get().addresses())));
+    command
+        .environment()
+        .merge("CURVEFS_JAVA_FLAGS", " -Xlog:class+load:" + classes, String::concat);
+    Process fresh = command.start();
+    try {
+      assertThat(fresh.inputReader().readLine()).startsWith("serving CSI");
+      assertThat(Files.readString(classes).contains(".NettyServerHandler ")).isTrue();
+    } finally {
+      fresh.destroy();
+      fresh.waitFor();
+    }
+  }
+
+  @Test
+  @Tag("long")
+  void a_driver_without_a_mounter_serves_readers_with_its_own_read_only_token() throws IOException {
+    try (KubeNode other = new KubeNode(SharedCluster.get());
+        Kubelet withoutSecret = new Kubelet(other, "")) {
+      other.startAlone(
+          Files.writeString(
+              other.state().resolveSibling("token"), newToken("--fs", fileSystem, "--read-only")));
+      Kubelet.Claim claim = withoutSecret.stage("readers:" + fileSystem + "/", "ro");
+      Path target = withoutSecret.publish(claim, false);
+      assertThat(other.runPod(target, "ls && touch new").err()).contains("Read-only file system");
+      withoutSecret.release(claim, target);
+      assertThat(other.mounts()).isEmpty();
+    }
+  }
+
+  private static void killMount(Kubelet.Claim claim) {
+    List<ProcessHandle> mounts = mounter.processes(claim.staging());
+    assertThat(mounts).hasSize(1);
+    mounts.get(0).destroyForcibly();
+    Await.until("the mount's end", SOON, () -> !mounts.get(0).isAlive());
+  }
+
+  @Test
+  @Tag("long")
+  void mounts_outlive_the_mounters_process_and_come_back_after_its_pod() throws IOException {
+    Kubelet.Claim one = kubelet.stage(create("pvc-4", MIB), "writeback");
+    Kubelet.Claim other = kubelet.stage(create("pvc-5", MIB), "writeback");
+    Path target = kubelet.publish(one, false);
+    List<ProcessHandle> mount = mounter.processes(one.staging());
+
+    mounter.processes("mounter").forEach(ProcessHandle::destroyForcibly);
+    Await.until(
+        "its second start",
+        SOON,
+        () -> mounter.log().lines().filter(line -> line.startsWith("serving CSI")).count() == 2);
+    kubelet.publish(one, target, false);
+    assertThat(mounter.processes(one.staging())).isEqualTo(mount);
+
+    node.runPod(target, "echo killed > file").ok();
+    mounter.kill();
+    assertThat(Kubelet.refusal(() -> kubelet.publish(one, target, false)))
+        .isEqualTo(Status.Code.UNAVAILABLE);
+    mounter = node.startMounter();
+    kubelet.publish(one, target, false);
+    kubelet.stage(other);
+    node.runPod(target, "echo stopped >> file").ok();
+
+    mounter.stop();
+    assertThat(node.mounts()).doesNotContainKeys(one.staging(), other.staging());
+    mounter = node.startMounter();
+    kubelet.publish(one, target, false);
+    assertThat(node.runPod(target, "cat file").ok().out()).isEqualTo("killed\nstopped\n");
+    kubelet.release(one, target);
+    kubelet.release(other);
+  }
+
+  @Test
+  @Tag("long")
+  void a_volume_of_many_files_and_deep_directories_is_deleted() throws IOException {
+    String id = create("pvc-6", MIB);
+    Kubelet.Claim claim = kubelet.stage(id);
+    Path target = kubelet.publish(claim, false);
+    node.runPod(
+            target,
+            "seq 5000 | xargs -P 4 -n 500 touch; mkdir -p 2500.d/$(printf 'd/%.0s' {1..300}) z")
+        .ok();
+    kubelet.release(claim, target);
+
+    kubelet.delete(id);
+    assertThat(Kubelet.refusal(() -> kubelet.stage(id))).isEqualTo(Status.Code.NOT_FOUND);
+  }
+
+  @Test
+  @Tag("long")
+  void the_specifications_own_test_passes() throws IOException {
+    require("csi-sanity", "go install github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity@v5.6.0");
+    Path parameters =
+        Files.writeString(
+            node.kubelet().resolveSibling("parameters.yaml"),
+            "fileSystem: " + fileSystem + "\ndirectory: /sanity\n");
+    Path secrets =
+        Files.write(
+            parameters.resolveSibling("secrets.yaml"),
+            Stream.of(
+                    "CreateVolume",
+                    "DeleteVolume",
+                    "ControllerValidateVolumeCapabilities",
+                    "ControllerExpandVolume",
+                    "NodeStageVolume",
+                    "NodePublishVolume")
+                .map(call -> call + "Secret: {token: '" + token + "'}")
+                .toList());
+    String said =
+        node.run(
+                "csi-sanity",
+                "-ginkgo.no-color",
+                "-csi.endpoint",
+                node.socket("csi"),
+                "-csi.mountdir",
+                node.kubelet().resolve("target"),
+                "-csi.stagingdir",
+                node.kubelet().resolve("staging"),
+                "-csi.testvolumeparameters",
+                parameters,
+                "-csi.secrets",
+                secrets)
+            .ok()
+            .out();
+    System.out.println(said.substring(said.lastIndexOf("\nRan ")));
+    assertThat(said).containsPattern("SUCCESS! -- [3-9]\\d Passed \\| 0 Failed");
+  }
+
+  /** Fails the test unless a program is on the PATH. */
+  static void require(String program, String install) {
+    assertThat(Shell.run("bash", "-c", "command -v " + program).exit())
+        .withFailMessage("%s is not on the PATH: install it with '%s'", program, install)
+        .isZero();
+  }
+}

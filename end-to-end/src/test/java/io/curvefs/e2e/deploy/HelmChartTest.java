@@ -1,0 +1,119 @@
+package io.curvefs.e2e.deploy;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.MemcachedLauncher;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.runtime.rpc.testing.FreePorts;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The Helm chart, and the manifests that are made of it. */
+@Tag("long")
+class HelmChartTest {
+  private static final Path CHART = Checkout.HOME.resolve("deploy/helm/curvefs-csi");
+
+  @BeforeAll
+  static void requireHelm() {
+    CsiTest.require("helm", "micromamba install -c conda-forge kubernetes-helm");
+  }
+
+  private static Shell.Result template(Object... values) {
+    return Shell.run(
+        LocalClusterCommands.line(
+                "helm", "template", "curvefs", CHART, "--namespace", "curvefs", List.of(values))
+            .toArray());
+  }
+
+  @Test
+  void helm_finds_no_fault() {
+    assertThat(
+            Shell.run(
+                    "helm",
+                    "lint",
+                    "--strict",
+                    CHART,
+                    "--values",
+                    Checkout.HOME.resolve("deploy/kubernetes/values.yaml"))
+                .ok()
+                .out())
+        .contains("0 chart(s) failed");
+  }
+
+  @Test
+  void the_manifests_are_what_the_chart_renders() throws IOException {
+    assertThat(
+            significant(
+                Files.readString(Checkout.HOME.resolve("deploy/kubernetes/curvefs-csi.yaml"))))
+        .as("render them anew as deploy/kubernetes/values.yaml says")
+        .isEqualTo(
+            significant(
+                template("--values", Checkout.HOME.resolve("deploy/kubernetes/values.yaml"))
+                    .ok()
+                    .out()));
+  }
+
+  /** Versions of Helm differ in their empty lines. */
+  private static List<String> significant(String manifests) {
+    return manifests.lines().filter(line -> !line.isBlank()).toList();
+  }
+
+  @Test
+  void values_that_have_no_default_are_asked_for() {
+    assertThat(template("--set", "image=i").err()).contains("set metaservers");
+    assertThat(template("--set", "metaservers={m:1}").err()).contains("set image");
+  }
+
+  @Test
+  void an_open_cluster_needs_no_secret() {
+    assertThat(
+            template(
+                    "--set", "image=i,metaservers={m:1},storageClass.fileSystem=train,tokenSecret=")
+                .ok()
+                .out())
+        .contains("kind: StorageClass")
+        .doesNotContain("secret");
+  }
+
+  @Test
+  void the_cache_servers_are_optional_and_need_a_listen_address() {
+    assertThat(template("--set", "image=i,metaservers={m:1}").ok().out())
+        .doesNotContain("memcached");
+    assertThat(template("--set", "image=i,metaservers={m:1},memcached.enabled=true").err())
+        .contains("set memcached.listen");
+  }
+
+  /** The pod's own commands and environment, with its volumes in a directory of the test. */
+  @Test
+  void the_cache_daemon_set_runs_memcached_on_the_configured_ssds(@TempDir Path directory)
+      throws IOException {
+    String values =
+        "image=i,metaservers={m:1},memcached.enabled=true,memcached.listen=nodeIP,"
+            + "memcached.ssds[0].path=/a,memcached.ssds[0].size=1G,"
+            + "memcached.ssds[1].path=/b,memcached.ssds[1].size=1G,memcached.port="
+            + FreePorts.one();
+    String manifest =
+        template("--set", values, "--show-only", "templates/memcached.yaml").ok().out();
+    assertThat(manifest)
+        .contains("runAsUser: 11211", "fieldPath: status.hostIP", "mountPath: /ssd/1")
+        .doesNotContain("privileged: true");
+    Files.writeString(directory.resolve("manifest"), manifest);
+    String settings =
+        """
+        sed -n 's/.*command: .\\/usr\\/lib\\/curvefs\\/bin\\(.*\\)]/.\\1/p' manifest | tr -d '",' > commands
+        { read -r prepare; read -r start; } < commands
+        eval "$(sed -n 's/.*{name: \\([A-Z]*\\), value: \\(".*"\\)}/export \\1=\\2/p' manifest)"
+        export LISTEN=127.0.0.1
+        export SSD=$(sed -n '/name: SSD/{n;p;q}' manifest | cut -d '"' -f 2 | sed "s|/ssd/|$PWD/ssd/|g")
+        """;
+    MemcachedLauncher.assertServes(directory, 11211, settings);
+  }
+}

@@ -1,0 +1,163 @@
+package io.curvefs.e2e.deploy;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.runtime.rpc.testing.FreePorts;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The command line of the JVM that commands become. */
+class JavaFlagsTest {
+  private static final String RULES =
+      "-XX:CompilerDirectivesFile=" + Checkout.HOME.resolve("bin/compiler.json");
+
+  private static List<String> flags(String ofUser, Object... command) {
+    Object[] all = new Object[command.length + 3];
+    all[0] = "env";
+    all[1] = "CURVEFS_LAUNCHER=echo";
+    all[2] = "CURVEFS_JAVA_FLAGS=" + ofUser;
+    System.arraycopy(command, 0, all, 3, command.length);
+    return List.of(Shell.run(all).ok().out().strip().split(" "));
+  }
+
+  private static final String SERIAL = "-XX:+UseSerialGC";
+  private static final String G1 = "-XX:+UseG1GC";
+
+  private static List<String> mount(int cores, String ofUser) {
+    return flags(cores(cores) + ofUser, Checkout.MOUNT, "host:1/name", "/mnt", "--foreground");
+  }
+
+  private static List<String> metaserver(int cores, String ofUser) {
+    return flags(cores(cores) + ofUser, Checkout.CURVEFS, "metaserver");
+  }
+
+  private static String cores(int count) {
+    return "-XX:ActiveProcessorCount=" + count + " ";
+  }
+
+  @Test
+  void two_cores_get_the_serial_collector_and_little_optimization() {
+    assertThat(mount(2, "-Xmx99m")).contains(RULES, SERIAL, "-Xmn80m", "-Xmx99m");
+    assertThat(metaserver(2, "-Xmx8g")).contains(SERIAL).doesNotContain(G1);
+  }
+
+  @Test
+  void many_cores_get_g1_and_both_compilers() {
+    assertThat(mount(128, "")).contains(G1).doesNotContain(RULES, SERIAL, "-Xmn80m");
+    assertThat(metaserver(128, "")).contains(G1).doesNotContain(SERIAL);
+  }
+
+  @Test
+  void with_four_cores_the_heap_decides_on_the_collector() {
+    assertThat(mount(4, "")).contains(SERIAL, RULES);
+    assertThat(mount(4, "-Xmx1g -Xmx4g")).contains(G1);
+    assertThat(metaserver(4, "-Xmx1024m")).contains(SERIAL);
+  }
+
+  @Test
+  void the_user_may_select_another_collector() {
+    String parallel = "-XX:+UseParallelGC";
+    assertThat(mount(2, parallel)).contains(parallel).doesNotContain(SERIAL, "-Xmn80m");
+    assertThat(metaserver(128, parallel)).contains(parallel).doesNotContain(G1);
+  }
+
+  @Test
+  void the_jvm_starts_without_a_warning_with_other_collectors_and_large_heaps() {
+    for (String chosen : List.of(G1, "-XX:+UseZGC", "-Xmx40g")) {
+      Shell.Result version =
+          Shell.run("env", "CURVEFS_JAVA_FLAGS=" + chosen, Checkout.CURVEFS, "--version").ok();
+      assertThat((version.out() + version.err()).lines()).as(chosen).hasSize(1);
+    }
+  }
+
+  /** Cores and MiB on a host of 128 cores and 1 TiB that has these files, as name and content. */
+  private static String usable(Path root, String... files) throws IOException {
+    Files.createDirectories(root.resolve("proc/self"));
+    Files.writeString(root.resolve("proc/meminfo"), "MemTotal: 1073741824 kB\n");
+    for (int i = 0; i < files.length; i += 2) {
+      Files.createDirectories(root.resolve(files[i]).getParent());
+      Files.writeString(root.resolve(files[i]), files[i + 1] + "\n");
+    }
+    String script =
+        ". \"$0\"; nproc() { echo ${OMP_NUM_THREADS:-128}; }; OMP_NUM_THREADS=1;"
+            + " echo $(usable_cores \"$1\") $(usable_memory_mib \"$1\")";
+    return Shell.run("bash", "-euc", script, Checkout.HOME.resolve("bin/java-env.sh"), root)
+        .ok()
+        .out()
+        .strip();
+  }
+
+  @Test
+  void cgroup_v2_limits_count_also_those_of_ancestors(@TempDir Path root) throws IOException {
+    assertThat(usable(root)).isEqualTo("128 1048576");
+    assertThat(
+            usable(
+                root,
+                "proc/self/cgroup",
+                "0::/pod/mount",
+                "sys/fs/cgroup/pod/mount/cpu.max",
+                "max 100000",
+                "sys/fs/cgroup/pod/mount/memory.max",
+                "max",
+                "sys/fs/cgroup/pod/cpu.max",
+                "250000 100000",
+                "sys/fs/cgroup/pod/memory.max",
+                "8589934592"))
+        .isEqualTo("3 8192");
+  }
+
+  @Test
+  void cgroup_v1_limits_count_in_a_container_that_sees_only_its_own(@TempDir Path root)
+      throws IOException {
+    assertThat(
+            usable(
+                root,
+                "proc/self/cgroup",
+                "4:memory:/docker/a\n2:cpu,cpuacct:/docker/a",
+                "sys/fs/cgroup/cpu/cpu.cfs_quota_us",
+                "-1",
+                "sys/fs/cgroup/cpu/cpu.cfs_period_us",
+                "100000",
+                "sys/fs/cgroup/memory/memory.limit_in_bytes",
+                "9223372036854771712"))
+        .isEqualTo("128 1048576");
+    assertThat(
+            usable(
+                root,
+                "sys/fs/cgroup/cpu/cpu.cfs_quota_us",
+                "200000",
+                "sys/fs/cgroup/memory/memory.limit_in_bytes",
+                "4294967296"))
+        .isEqualTo("2 4096");
+  }
+
+  @Test
+  void who_sets_the_level_of_the_compiler_has_chosen() {
+    for (String chosen : List.of("-XX:TieredStopAtLevel=4", "-XX:-TieredCompilation")) {
+      assertThat(mount(2, chosen)).contains(chosen).doesNotContain(RULES);
+    }
+  }
+
+  @Test
+  void a_mount_in_the_background_passes_nothing_on_that_the_jvm_says(@TempDir Path directory)
+      throws IOException {
+    Shell.Result nobody =
+        Shell.run(
+            "env",
+            "CURVEFS_JAVA_FLAGS=",
+            Checkout.MOUNT,
+            "127.0.0.1:" + FreePorts.one() + "/name",
+            Files.createDirectory(directory.resolve("mnt")),
+            "-o",
+            "mount_wait=1,log_file=" + directory.resolve("log"));
+
+    assertThat(nobody.oneLineError()).startsWith("mount.curvefs: ");
+    assertThat(nobody.out()).isEmpty();
+  }
+}

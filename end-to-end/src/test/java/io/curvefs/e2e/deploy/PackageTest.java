@@ -1,0 +1,137 @@
+package io.curvefs.e2e.deploy;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.MemcachedLauncher;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.runtime.rpc.testing.FreePorts;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** What is cheap to know of the packages; {@code packaging/trial} installs them. */
+class PackageTest {
+  /** Enters a directory with the scripts of a package, whose archive has next to no classes. */
+  private static final String UNPACKED =
+      """
+      mkdir -p 'a b/bin' && cd 'a b'
+      cp "$checkout"/bin/{curvefs,mount.curvefs,*.sh,*.json} "$checkout"/packaging/bin/* bin
+      echo java/lang/Object | gzip > bin/classes.gz
+      jars=$CURVEFS_LIB
+      unset CURVEFS_LIB
+      """;
+
+  @TempDir Path directory;
+
+  private Shell.Result run(String script) {
+    return Shell.tryBash(directory, "set -e; checkout='" + Checkout.HOME + "'\n" + script);
+  }
+
+  @Test
+  void the_licence_of_every_library_is_known() {
+    assertThat(run("\"$checkout\"/packaging/notices \"$CURVEFS_LIB\"").ok().out())
+        .contains("rocksdbjni-", "Licence: Apache-2.0", "==== MIT ====");
+  }
+
+  @Test
+  void a_library_of_an_unknown_licence_is_not_packaged() {
+    assertThat(run("touch strange-1.0.jar; \"$checkout\"/packaging/notices .").oneLineError())
+        .contains("strange-1.0.jar", "packaging/licences/libraries");
+  }
+
+  @Test
+  void an_unpacked_package_runs_through_a_link_and_builds_nothing() {
+    String script =
+        """
+        ln -s "$jars" lib
+        ln -s "$PWD/bin/curvefs" ../curvefs
+        ../curvefs --version
+        CURVEFS_LAUNCHER=echo ../curvefs quickstart
+        """;
+    assertThat(run(UNPACKED + script).ok().out().lines())
+        .satisfiesExactly(
+            version -> assertThat(version).startsWith("curvefs "),
+            java -> assertThat(java).endsWith("cli.Curvefs quickstart"));
+  }
+
+  /** The unit's own command, with ports and directories of the test. */
+  @Test
+  void the_service_is_ready_when_its_metaserver_listens_with_the_default_configuration() {
+    String script =
+        """
+        mkfifo told
+        exec 5<> told
+        printf '#!/bin/sh\\necho "$@" > told\\n' > systemd-notify
+        chmod +x systemd-notify
+        command=$(sed -n 's/^ExecStart=//p' "$checkout"/packaging/systemd/curvefs-metaserver.service)
+        command=${command/\\/usr\\/lib\\/curvefs/'"$checkout"/packaging'}
+        command=${command/\\/usr\\/bin/'"$checkout"/bin'}
+        command=${command/\\/etc\\/curvefs/'"$checkout"/packaging/examples'}
+        PATH=$PWD:$PATH
+        eval "exec $command --listen 127.0.0.1:$port --data-dir data --token-file token" >&2 &
+        server=$!
+        trap 'kill $server; wait $server || echo "ended with $?"' EXIT
+        read -r -t 300 -u 5 told
+        : < /dev/tcp/127.0.0.1/$port
+        test -s token
+        echo "$told"
+        """;
+    assertThat(run("port=" + FreePorts.pair() + "\n" + script).ok().out().lines())
+        .containsExactly("--ready", "ended with 143");
+  }
+
+  @Test
+  void an_upgrade_leaves_the_jars_of_a_process_until_it_has_ended() {
+    String script =
+        """
+        mkdir lib
+        echo old > lib/curvefs-a.jar
+        bin/activate
+        old=$(readlink -f dist/current)
+        exec 5< "$old/curvefs-a.jar"
+        echo new > replacement && mv replacement lib/curvefs-a.jar
+        bin/activate
+        cat "$old/curvefs-a.jar" dist/current/curvefs-a.jar
+        exec 5<&-
+        bin/activate --off
+        ls
+        """;
+    assertThat(run(UNPACKED + script).ok().out().lines())
+        .containsExactly("old", "new", "bin", "lib");
+  }
+
+  @Test
+  void the_cache_service_runs_memcached_on_the_configured_ssds() {
+    String settings =
+        """
+        unit=$checkout/packaging/systemd/curvefs-memcached.service
+        prepare=$(sed -n "s|^ExecStartPre=+/usr/lib/curvefs/bin|.|p" "$unit")
+        prepare=${prepare/$(sed -n 's/^User=//p' "$unit")/$user}
+        start=$(sed -n 's|^ExecStart=/usr/lib/curvefs/bin|.|p' "$unit")
+        sed "s|^#LISTEN=.*|LISTEN=127.0.0.1|; s|^#PORT=.*|PORT=$port|; s|^#SSD=.*|SSD=$PWD/ssd/0:1G,$PWD/ssd/1:1024m|" \\
+          "$checkout"/packaging/examples/memcached.conf > conf
+        set -a; . ./conf; set +a
+        """;
+    MemcachedLauncher.assertServes(directory, 65534, "port=" + FreePorts.one() + "\n" + settings);
+  }
+
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      value = {
+        "LISTEN=|LISTEN is not set",
+        "PORT=70000|is not a port",
+        "MEMORY=4096|such as 800G",
+        "SSD=$PWD|is not /DIRECTORY:SIZE",
+        "SSD=$PWD:100M|at least 1G",
+        "SSD=$PWD/unmounted:1G|mount the SSD",
+        "SSD=$PWD:99999T|does not fit"
+      })
+  void the_cache_service_does_not_start_with_a_bad_setting(String setting, String message) {
+    String prepare = " \"$checkout\"/packaging/bin/run-memcached --prepare $(id -u)";
+    assertThat(run("LISTEN=127.0.0.1 " + setting + prepare).oneLineError()).contains(message);
+  }
+}

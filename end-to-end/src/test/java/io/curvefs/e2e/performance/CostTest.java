@@ -1,0 +1,333 @@
+package io.curvefs.e2e.performance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OnBuckets;
+import io.curvefs.e2e.fixture.ServerCounters;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** What operations cost, by the counters that users can read too. */
+@Tag("volumes")
+@Timeout(300)
+class CostTest {
+  /** What the kernel has been told it knows for longer than any machine takes for a test. */
+  private static final String[] LONG_TIMEOUTS = {"attr_timeout=3600", "entry_timeout=3600"};
+
+  private static Mount mount;
+
+  /** Of the same file system; each directory is new to it when it is listed. */
+  private static Mount other;
+
+  @BeforeAll
+  static void mount() throws IOException {
+    mount = SharedCluster.get().mount(SharedCluster.newFileSystem(), LONG_TIMEOUTS);
+    other = SharedCluster.get().mount(mount.fileSystem(), LONG_TIMEOUTS);
+    Files.createFile(mount.path("admits-the-session"));
+  }
+
+  @AfterAll
+  static void unmount() {
+    mount.unmount();
+    other.unmount();
+  }
+
+  @FunctionalInterface
+  private interface Work {
+    void run() throws IOException;
+  }
+
+  /** How much the counters of the mount grew by the work. */
+  private static double cost(Predicate<String> counters, Work work) throws IOException {
+    double before = mount.counted(counters);
+    work.run();
+    return mount.counted(counters) - before;
+  }
+
+  private static Predicate<String> operation(String name) {
+    return counter -> counter.equals("curvefs.meta.requests{operation=" + name + "}");
+  }
+
+  private static Predicate<String> s3(String verb) {
+    return counter -> counter.equals("curvefs.s3.requests{verb=" + verb + "}");
+  }
+
+  @Test
+  void creating_an_empty_file_is_one_request_after_the_lookup_and_one_raft_entry()
+      throws IOException {
+    double entries = ServerCounters.raftEntries(SharedCluster.get());
+    double requests =
+        cost(
+            Mount.METADATA
+                .and(operation("LOOKUP").negate())
+                .and(operation("LIST_DIRECTORY").negate()), // many names looked up at once
+            () -> Files.createFile(mount.path("empty")));
+
+    assertThat(requests).isEqualTo(1);
+    assertThat(ServerCounters.raftEntries(SharedCluster.get()) - entries).isEqualTo(1);
+  }
+
+  @Test
+  void files_created_in_a_new_directory_need_no_lookups() throws IOException {
+    Path directory = Files.createDirectory(mount.path("new"));
+    AtomicInteger first = new AtomicInteger();
+    Await.until( // the metaserver has let the mount rely on what it says
+        "a create without a lookup",
+        Duration.ofSeconds(30),
+        () ->
+            cost(
+                    Mount.METADATA,
+                    () -> Files.createFile(directory.resolve("first" + first.incrementAndGet())))
+                == 1);
+    assertThat(
+            cost(
+                Mount.METADATA,
+                () -> {
+                  for (int i = 0; i < 50; i++) {
+                    Files.createFile(directory.resolve("f" + i));
+                  }
+                }))
+        .isEqualTo(50);
+  }
+
+  @Test
+  void a_stat_of_a_known_path_asks_nobody() throws IOException {
+    Path file = Files.createFile(Files.createDirectory(mount.path("d")).resolve("f"));
+
+    assertThat(
+            cost(
+                Mount.METADATA,
+                () -> {
+                  for (int i = 0; i < 100; i++) {
+                    Files.getLastModifiedTime(file);
+                  }
+                }))
+        .isZero();
+  }
+
+  @Test
+  void reading_a_file_again_that_nobody_changes_asks_nobody() throws IOException {
+    Files.writeString(other.path("same"), "as before");
+    Await.until( // what has just changed is asked for
+        "an open that asks nobody",
+        Duration.ofSeconds(30),
+        () -> cost(Mount.METADATA, () -> Files.readString(mount.path("same"))) == 0);
+
+    assertThat(
+            cost(
+                Mount.METADATA,
+                () -> {
+                  for (int i = 0; i < 100; i++) {
+                    Files.readString(mount.path("same"));
+                  }
+                }))
+        .isZero();
+  }
+
+  @Test
+  void listing_a_directory_costs_one_request_and_the_stats_that_follow_nothing()
+      throws IOException {
+    makeFiles(200, "small-one");
+
+    assertThat(costOfListing("small-one")).isEqualTo(1);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"ls -l", "find . -size +1M", "du -s ."})
+  void who_lists_names_with_attributes_has_the_kernel_look_up_none(String command)
+      throws IOException {
+    String directory = "for " + command.replace('.', '_');
+    makeFiles(100, directory);
+    Path listed = other.path(directory);
+    Files.getLastModifiedTime(listed); // the way there
+    double before = other.counted("curvefs.fuse.operations{operation=LOOKUP}");
+    Shell.bash(listed, command + " > /dev/null");
+
+    assertThat(other.counted("curvefs.fuse.operations{operation=LOOKUP}") - before)
+        .as("of the directory, if the shell was slow to begin")
+        .isLessThanOrEqualTo(1);
+  }
+
+  @Test
+  void looking_at_the_names_of_a_listing_slowly_asks_for_many_at_once() throws IOException {
+    makeFiles(300, "slow");
+    Mount usual = SharedCluster.get().mount(mount.fileSystem());
+    try {
+      double before = usual.counted(Mount.METADATA);
+      Shell.bash(
+          usual.path("slow"),
+          """
+          python3 - <<END
+          import os, time
+          for entry in os.scandir("."):
+              entry.stat()
+              time.sleep(0.007)  # the kernel keeps attributes for a second
+          END
+          """);
+
+      assertThat(usual.counted(Mount.METADATA) - before).isLessThan(30);
+    } finally {
+      usual.unmount();
+    }
+  }
+
+  @Test
+  @Tag("long")
+  void listing_a_large_directory_costs_its_pages() throws IOException {
+    makeFiles(2 * MetaClient.LIST_PAGE + 100, "large");
+
+    assertThat(costOfListing("large")).isEqualTo(3);
+  }
+
+  private static void makeFiles(int count, String directory) throws IOException {
+    Shell.bash(
+        Files.createDirectory(mount.path(directory)),
+        "for part in 1 2 3 4; do (for i in $(seq %d); do : > $part-$i; done) & done; wait"
+            .formatted(count / 4));
+  }
+
+  @Test
+  void listing_subdirectories_of_other_groups_costs_one_request_more_for_each_group()
+      throws IOException {
+    Path parents = Files.createDirectory(mount.path("parents"));
+    for (int i = 0; i < 30; i++) {
+      Files.createDirectory(parents.resolve("d" + i));
+    }
+
+    assertThat(costOfListing("parents")).isBetween(2.0, 1.0 + 3);
+  }
+
+  /** Metadata requests of {@code ls -l} on a mount that has never seen the directory. */
+  private static double costOfListing(String directory) throws IOException {
+    Path listed = other.path(directory);
+    Files.getLastModifiedTime(listed); // the way there
+    double before = other.counted(Mount.METADATA);
+    Shell.bash(listed, "ls -l --time-style=full-iso . > /dev/null");
+    return other.counted(Mount.METADATA) - before;
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void a_small_file_is_one_put_and_one_commit() throws IOException {
+    byte[] content = new byte[4 << 20];
+    double[] commits = {0};
+
+    assertThat(
+            cost(
+                s3("PUT"),
+                () ->
+                    commits[0] =
+                        cost(operation("COMMIT"), () -> Files.write(mount.path("small"), content))))
+        .isEqualTo(1);
+    assertThat(commits[0]).isEqualTo(1);
+  }
+
+  @OnBuckets("on volumes blocks are reserved too")
+  @Test
+  void a_file_unpacked_by_tar_is_two_requests_and_two_raft_entries_with_all_its_attributes()
+      throws IOException {
+    Path local = Files.createDirectory(SharedCluster.get().directory().resolve("to-pack"));
+    Shell.bash(
+        local,
+        "head -c 50000 /dev/zero > f; touch -d @1000000 f; chown 7:8 f; chmod 640 f; tar cf a f");
+    double entries = ServerCounters.raftEntries(SharedCluster.get());
+    double requests =
+        cost(
+            Mount.METADATA.and(operation("LOOKUP").negate()),
+            () -> Shell.bash(mount.root(), "tar xf " + local.resolve("a")));
+
+    assertThat(requests).as("a create and a commit").isEqualTo(2);
+    assertThat(ServerCounters.raftEntries(SharedCluster.get()) - entries).isEqualTo(2);
+    assertThat(Shell.bash(other.root(), "stat -c '%s %u:%g %a %Y' f"))
+        .isEqualTo("50000 7:8 640 1000000\n");
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void sixteen_mebibytes_written_in_order_are_four_puts() throws IOException {
+    assertThat(
+            cost(
+                s3("PUT"),
+                () ->
+                    Shell.bash(mount.root(), "dd if=/dev/zero of=big bs=1M count=16 status=none")))
+        .isEqualTo(4);
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void a_second_read_needs_no_object_and_a_read_of_a_little_fetches_little() throws IOException {
+    Shell.bash(mount.root(), "head -c 24M /dev/urandom > random");
+    mount.dropCaches();
+    double[] received = {0};
+    double gets =
+        cost(
+            s3("GET"),
+            () ->
+                received[0] =
+                    cost(
+                        "curvefs.s3.bytes.received"::equals,
+                        () -> {
+                          try (RandomAccessFile file =
+                              new RandomAccessFile(mount.path("random").toFile(), "r")) {
+                            for (int i = 0; i < 6; i++) {
+                              file.seek((i * 17 % 24) * (1L << 20) + 12_345);
+                              file.read(new byte[4096]);
+                            }
+                          }
+                        }));
+    assertThat(gets).isLessThanOrEqualTo(12);
+    assertThat(received[0]).isLessThan(6 * 256 << 10);
+
+    Shell.bash(mount.root(), "cat random > /dev/null");
+    assertThat(cost(s3("GET"), () -> Shell.bash(mount.root(), "cat random > /dev/null"))).isZero();
+  }
+
+  @Test
+  void a_write_is_one_request_of_the_kernel() throws IOException {
+    try (RandomAccessFile file = new RandomAccessFile(mount.path("privileged").toFile(), "rw")) {
+      file.write(1);
+      double all =
+          cost(
+              counter -> counter.startsWith("curvefs.fuse.operations{"),
+              () -> {
+                for (int i = 0; i < 100; i++) {
+                  file.write(i);
+                }
+              });
+      assertThat(all).as("two for each would be 200").isLessThan(150);
+    }
+  }
+
+  @Test
+  void a_write_asks_no_metadata() throws IOException {
+    try (RandomAccessFile file = new RandomAccessFile(mount.path("written").toFile(), "rw")) {
+      file.write(1);
+      assertThat(
+              cost(
+                  Mount.METADATA,
+                  () -> {
+                    for (int i = 0; i < 100; i++) {
+                      file.write(i);
+                    }
+                  }))
+          .isZero();
+    }
+  }
+}

@@ -1,0 +1,270 @@
+package io.curvefs.e2e.performance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OnBuckets;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInfo;
+import org.junit.jupiter.api.Timeout;
+
+/** What reading through the kernel costs, by the counters that users can read too. */
+@Tag("volumes")
+@Timeout(300)
+class ReadRequestCountTest {
+  private static final String READS = "curvefs.fuse.operations{operation=READ}";
+  private static final String WRITES = "curvefs.fuse.operations{operation=WRITE}";
+  private static final String FLUSHES = "curvefs.fuse.operations{operation=FLUSH}";
+  private static final String OPENS = "curvefs.fuse.operations{operation=OPEN}";
+  private static final String RELEASES = "curvefs.fuse.operations{operation=RELEASE}";
+  private static final String GETS = "curvefs.s3.requests{verb=GET}";
+  private static final String RECEIVED = "curvefs.s3.bytes.received";
+  private static final String SERVED_BY_DISK = "curvefs.cache.bytes.served{tier=disk}";
+  private static final String DISK_HITS = "curvefs.cache.hits{tier=disk}";
+  private static final String BATCHES = "curvefs.meta.requests{operation=GET_FILES}";
+
+  /** Writes; what it has written is new to the reader. */
+  private static Mount writer;
+
+  private static Mount reader;
+
+  private Path written;
+  private Path seen;
+
+  @BeforeAll
+  static void mount() {
+    writer = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    reader =
+        SharedCluster.get().mount(writer.fileSystem(), "attr_timeout=3600", "entry_timeout=3600");
+  }
+
+  @AfterAll
+  static void unmount() {
+    writer.unmount();
+    reader.unmount();
+  }
+
+  @BeforeEach
+  void createDirectory(TestInfo test) throws IOException {
+    String name = test.getTestMethod().orElseThrow().getName();
+    written = Files.createDirectory(writer.path(name));
+    seen = reader.path(name);
+  }
+
+  @FunctionalInterface
+  private interface Work {
+    void run() throws IOException;
+  }
+
+  /** How much a counter of the reader grew by the work. */
+  private static double cost(String counter, Work work) throws IOException {
+    double before = reader.counted(counter);
+    work.run();
+    return reader.counted(counter) - before;
+  }
+
+  /** Writes files that each consist of its number. */
+  private List<Path> files(int count, int bytes) throws IOException {
+    List<Path> files = new ArrayList<>();
+    for (int i = 0; i < count; i++) {
+      files.add(Files.write(written.resolve("f%04d".formatted(i)), filled(bytes, i)));
+    }
+    return files;
+  }
+
+  private static byte[] filled(int bytes, int value) {
+    byte[] content = new byte[bytes];
+    Arrays.fill(content, (byte) value);
+    return content;
+  }
+
+  private static boolean kernelIsAtLeast(int major, int minor) {
+    String[] version = System.getProperty("os.version").split("[.-]", -1);
+    int actual = Integer.parseInt(version[0]) * 1000 + Integer.parseInt(version[1]);
+    return actual >= major * 1000 + minor;
+  }
+
+  @Test
+  void a_write_of_a_mebibyte_is_one_request() throws IOException {
+    assumeTrue(kernelIsAtLeast(4, 20), "older kernels send 128 KiB at a time");
+    byte[] mebibyte = filled(1 << 20, 7);
+    double before = writer.counted(WRITES);
+    try (RandomAccessFile out = new RandomAccessFile(written.resolve("long").toFile(), "rw")) {
+      FileChannel channel = out.getChannel();
+      ByteBuffer direct = ByteBuffer.allocateDirect(mebibyte.length).put(mebibyte);
+      for (int i = 0; i < 4; i++) {
+        assertThat(channel.write(direct.flip())).isEqualTo(mebibyte.length);
+      }
+    }
+    assertThat(writer.counted(WRITES) - before).isEqualTo(4);
+    assertThat(Files.readAllBytes(seen.resolve("long"))).isEqualTo(filled(4 << 20, 7));
+  }
+
+  @Test
+  void the_second_epoch_is_read_from_the_kernels_pages_until_somebody_changes_a_file()
+      throws IOException {
+    List<Path> files = files(20, 100_000);
+    double flushes = reader.counted(FLUSHES);
+    assertThat(cost(READS, () -> readAll(files, 7))).isGreaterThanOrEqualTo(20);
+    if (kernelIsAtLeast(5, 16)) {
+      assertThat(reader.counted(FLUSHES)).as("who only reads flushes nothing").isEqualTo(flushes);
+    } else {
+      assertThat(reader.counted(FLUSHES)).as("an older kernel asks").isGreaterThan(flushes);
+    }
+
+    List<Path> shuffled = new ArrayList<>(files);
+    Collections.shuffle(shuffled, new Random(1));
+    assertThat(cost(READS, () -> readAll(shuffled, 7))).as("second epoch").isZero();
+
+    Files.write(files.get(7), filled(100_000, 99));
+    assertThat(cost(READS, () -> readAll(shuffled, 99)))
+        .as("of the changed file alone")
+        .isBetween(1.0, 4.0);
+  }
+
+  /**
+   * Reads files of 100,000 bytes.
+   *
+   * @param seventh what the file of number 7 consists of
+   */
+  private void readAll(List<Path> files, int seventh) throws IOException {
+    for (Path file : files) {
+      int number = Integer.parseInt(file.getFileName().toString().substring(1));
+      assertThat(Files.readAllBytes(seen.resolve(file.getFileName())))
+          .isEqualTo(filled(100_000, number == 7 ? seventh : number));
+    }
+  }
+
+  @Test
+  void a_mount_with_no_open_is_asked_for_bytes_alone_and_sees_what_others_change()
+      throws IOException {
+    List<Path> files = files(20, 100_000);
+    Mount trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,no_open");
+    Path set = trainer.path(written.getFileName().toString());
+    for (int epoch = 0; epoch < 3; epoch++) {
+      for (int i = 0; i < files.size(); i++) {
+        assertThat(Files.readAllBytes(set.resolve(files.get(i).getFileName())))
+            .isEqualTo(filled(100_000, i));
+      }
+    }
+    assertThat(trainer.counted(READS)).as("of the first epoch").isBetween(20.0, 60.0);
+    assertThat(trainer.counted(OPENS)).as("the first is refused for ever").isBetween(1.0, 2.0);
+    assertThat(trainer.counted(RELEASES)).isZero();
+
+    // The same length: nothing but the version tells that these are other bytes.
+    Files.write(files.get(7), filled(100_000, 99));
+    FileTime time = Files.getLastModifiedTime(files.get(7));
+    Await.until(
+        "the new time of the file",
+        Duration.ofSeconds(60),
+        () -> Files.getLastModifiedTime(set.resolve("f0007")).equals(time));
+    assertThat(Files.readAllBytes(set.resolve("f0007")))
+        .as("seen with its time")
+        .isEqualTo(filled(100_000, 99));
+    assertThat(Files.readAllBytes(set.resolve("f0008"))).isEqualTo(filled(100_000, 8));
+    trainer.unmount();
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void a_record_of_a_large_file_costs_the_disk_cache_its_own_bytes_and_a_long_run_whole_blocks()
+      throws IOException {
+    byte[] content = new byte[16 << 20];
+    new Random(1).nextBytes(content);
+    Files.write(written.resolve("large"), content);
+    Path file = seen.resolve("large"); // whose pages the kernel does not have
+    InProcessCommand.curvefs("warmup", "add", file).ok();
+    MountHandle.containing(reader.root()).dropMemory();
+
+    double gets = reader.counted(GETS);
+    int length = 512 << 10;
+    double served =
+        cost(
+            SERVED_BY_DISK,
+            () -> {
+              try (FileChannel channel = FileChannel.open(file)) {
+                for (int at : new int[] {1_000_000, 9_000_000, 14_000_000}) {
+                  ByteBuffer record = ByteBuffer.allocate(length);
+                  while (record.hasRemaining()) {
+                    channel.read(record, at + record.position());
+                  }
+                  assertThat(record.array())
+                      .isEqualTo(Arrays.copyOfRange(content, at, at + length));
+                }
+              }
+            });
+    // The kernel runs ahead of a reader too, by 128 KiB.
+    assertThat(served).isBetween(3.0 * length, 3.0 * 2 * length);
+
+    MountHandle.containing(reader.root()).dropMemory();
+    assertThat(cost(DISK_HITS, () -> assertThat(Files.readAllBytes(file)).isEqualTo(content)))
+        .as("reads of the disk, of 128")
+        .isLessThan(40);
+    assertThat(reader.counted(GETS) - gets).isZero();
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void files_read_in_the_order_of_their_listing_are_one_object_each_and_few_batches()
+      throws IOException {
+    files(100, 2000);
+    double gets = reader.counted(GETS);
+    double batches =
+        cost(
+            BATCHES,
+            () -> assertThat(Shell.bash(seen, "cat * | wc -c").trim()).isEqualTo("200000"));
+    assertThat(reader.counted(GETS) - gets).isEqualTo(100);
+    assertThat(batches).isBetween(1.0, 10.0);
+
+    assertThat(cost(BATCHES, () -> Shell.bash(seen, "cat * > /dev/null")))
+        .as("its pages are in the kernel; opens may be asked for together")
+        .isLessThan(100.0 / 16);
+    assertThat(reader.counted(GETS) - gets).as("second epoch").isEqualTo(100);
+  }
+
+  @OnBuckets("it counts requests to the object store")
+  @Test
+  void a_little_of_each_of_many_large_files_fetches_a_little() throws IOException {
+    List<Path> files = files(6, 9 << 20);
+    Collections.shuffle(files, new Random(2));
+    double received = reader.counted(RECEIVED);
+    double gets =
+        cost(
+            GETS,
+            () -> {
+              for (int i = 0; i < files.size(); i++) {
+                Path file = seen.resolve(files.get(i).getFileName());
+                try (RandomAccessFile open = new RandomAccessFile(file.toFile(), "r")) {
+                  open.seek(i % 3 * 4_000_000L);
+                  open.readFully(new byte[4096]);
+                }
+              }
+            });
+    // The kernel asks for 16 KiB at the beginning of a file, for two pages at most elsewhere.
+    assertThat(gets).isEqualTo(files.size());
+    assertThat(reader.counted(RECEIVED) - received).isLessThanOrEqualTo(files.size() * (16 << 10));
+  }
+}

@@ -1,0 +1,384 @@
+package io.curvefs.e2e.posix;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Python;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Locks of flock(2) and fcntl(2) between the mounts of several hosts. */
+@Timeout(300)
+@Tag("volumes")
+@Tag("extended")
+class LockTest {
+  private static final int THREADS = 4;
+  private static final Duration SOON = Duration.ofSeconds(60);
+
+  private static final String DEFINITIONS =
+      """
+      import os, signal, struct, threading
+      from fcntl import *
+      from os import close, fsync, pread
+      R, W, U = F_RDLCK, F_WRLCK, F_UNLCK
+      def opened(name, flags=os.O_RDWR | os.O_CREAT): return os.open(name, flags)
+      def write(fd, data, at=0): os.pwrite(fd, data, at)
+      def lock(fd, kind, start=0, length=0, how=F_SETLK):
+          fcntl(fd, how, struct.pack('hhqqi4x', kind, 0, start, length, 0))
+      def holder(fd, kind, start=0, length=0):
+          asked = struct.pack('hhqqi4x', kind, 0, start, length, 0)
+          kind, _, start, length, pid = struct.unpack('hhqqi4x', fcntl(fd, F_GETLK, asked))
+          return 'nobody' if kind == U else f"{'RW'[kind]} {start}+{length} pid {pid}"
+      def interrupt(*_): raise OSError(errno.EINTR, 'a signal')
+      signal.signal(signal.SIGUSR1, interrupt)
+      def together(count, work):
+          from concurrent.futures import ThreadPoolExecutor
+          with ThreadPoolExecutor(count) as pool: list(pool.map(lambda _: work(), range(count)))
+      def count(name, times, take):
+          fd = opened(name)
+          for _ in range(times):
+              take(fd, LOCK_EX)
+              write(fd, b'%d' % (int(pread(fd, 20, 0) or 0) + 1))
+              take(fd, LOCK_UN)
+          close(fd)
+      def database(name):
+          import sqlite3
+          return sqlite3.connect(name, timeout=100, isolation_level=None)
+      def transact(name, times):
+          db = database(name)
+          for _ in range(times):
+              db.execute('begin immediate')
+              db.execute('create table if not exists t (n primary key, filling)')
+              db.execute('insert into t select count(*), zeroblob(1500) from t')
+              db.execute('commit')
+          db.close()
+      def reopen(name, elsewhere, times):
+          other = opened(elsewhere)
+          for _ in range(times):
+              before = opened(name)
+              flock(before, LOCK_EX)
+              close(before)
+              fd = opened(name)
+              flock(fd, LOCK_EX)
+              try: flock(other, LOCK_EX | LOCK_NB); return 'both have it'
+              except BlockingIOError: close(fd)
+      """;
+
+  private static Mount here;
+  private static Mount there;
+
+  /** With write-back, where there is that. */
+  private static Mount journaled;
+
+  private final List<Python> programs = new ArrayList<>();
+
+  @BeforeAll
+  static void mount() {
+    here = SharedCluster.get().mount(SharedCluster.newFileSystem(), "threads=" + THREADS);
+    there = SharedCluster.get().mount(here.fileSystem());
+    journaled = mountWithJournal();
+  }
+
+  private static Mount mountWithJournal() {
+    return switch (Storage.CHOSEN) {
+      case BUCKET -> SharedCluster.get().mount(here.fileSystem(), "writeback");
+      case VOLUME -> SharedCluster.get().mount(here.fileSystem());
+    };
+  }
+
+  @AfterEach
+  void endPrograms() {
+    programs.forEach(Python::close);
+    programs.clear();
+  }
+
+  @AfterAll
+  static void unmount() {
+    List.of(here, there, journaled).forEach(Mount::unmount);
+  }
+
+  /** A process that has the file open as {@code f}, and its path as {@code name}. */
+  private Python program(Mount mount, String file) {
+    Python program = new Python(DEFINITIONS);
+    programs.add(program);
+    program.run("name = '%s'; f = opened(name)".formatted(mount.path(file)));
+    return program;
+  }
+
+  /** Begins a line, and returns when the mount has heard of so many requests for locks. */
+  private static void beginToWait(Mount mount, Python program, String line, int requests) {
+    Predicate<String> asked =
+        name -> name.matches("(?i)curvefs\\.fuse\\.[a-z.]*(?<!seconds)\\{.*=(setlk|flock)}");
+    double before = mount.counted(asked);
+    program.begin(line);
+    Await.until("the wait", SOON, () -> mount.counted(asked) >= before + requests);
+    assertThat(program.hasAnswered()).as("%s has ended", line).isFalse();
+  }
+
+  @Test
+  void flock_is_shared_by_readers_and_excludes_a_writer() {
+    Python ours = program(here, "flock");
+    Python theirs = program(there, "flock");
+
+    ours.run("flock(f, LOCK_EX)");
+    assertThat(theirs.ask("flock(f, LOCK_SH | LOCK_NB)")).isEqualTo("EAGAIN");
+    theirs.run("lock(f, W)"); // the two kinds do not see each other
+    ours.run("flock(f, LOCK_SH)");
+    assertThat(theirs.ask("flock(f, LOCK_EX | LOCK_NB)")).isEqualTo("EAGAIN");
+    theirs.run("flock(f, LOCK_SH | LOCK_NB)");
+    ours.run("flock(f, LOCK_UN)");
+    theirs.run("flock(f, LOCK_EX | LOCK_NB)");
+  }
+
+  @Test
+  void ranges_exclude_where_they_overlap_and_tell_who_has_them() {
+    Python ours = program(here, "ranges");
+    Python neighbour = program(here, "ranges");
+    Python theirs = program(there, "ranges");
+
+    ours.run("lock(f, W, 10, 20); lock(f, R, 100)");
+    theirs.run("lock(f, W, 0, 10); lock(f, W, 30, 70); lock(f, R, 200, 1)");
+    assertThat(theirs.ask("lock(f, R, 29, 1)")).isEqualTo("EAGAIN");
+    assertThat(theirs.ask("lock(f, W, 1 << 62, 1)")).isEqualTo("EAGAIN");
+    assertThat(theirs.ask("holder(f, R)")).isEqualTo("W 10+20 pid 0");
+    assertThat(theirs.ask("holder(f, W, 150, 1)")).isEqualTo("R 100+0 pid 0");
+    assertThat(neighbour.ask("holder(f, R, 15, 1)")).isEqualTo("W 10+20 pid " + ours.pid());
+    assertThat(ours.ask("holder(f, W, 10, 20)")).isEqualTo("nobody");
+
+    ours.run("lock(f, U, 15, 5)");
+    theirs.run("lock(f, W, 15, 5)");
+    assertThat(theirs.ask("holder(f, W, 15, 10)")).isEqualTo("W 20+10 pid 0");
+  }
+
+  @Test
+  void a_lock_of_a_process_goes_with_any_close_and_one_of_an_open_file_with_the_last() {
+    Python ours = program(here, "closes");
+    Python theirs = program(there, "closes");
+
+    ours.run("lock(f, W, 0, 1); lock(f, W, 1, 1, F_OFD_SETLK); flock(f, LOCK_EX)");
+    assertThat(ours.ask("lock(opened(name), W, 1, 1, F_OFD_SETLK)")).isEqualTo("EAGAIN");
+    ours.run("close(opened(name, os.O_RDONLY))");
+    theirs.run("lock(f, W, 0, 1)");
+
+    ours.run("copy = os.dup(f); close(f)");
+    assertThat(theirs.ask("lock(f, W, 1, 1, F_OFD_SETLK)")).isEqualTo("EAGAIN");
+    assertThat(theirs.ask("flock(f, LOCK_EX | LOCK_NB)")).isEqualTo("EAGAIN");
+    ours.run("close(copy)");
+    theirs.run("lock(f, W, 1, 1, F_OFD_SETLKW); flock(f, LOCK_EX)");
+  }
+
+  @Test
+  void a_close_that_is_told_late_does_not_end_the_lock_of_the_next_open() {
+    program(here, "again").run("reopen(name, '%s', 30)".formatted(there.path("again")));
+  }
+
+  @Test
+  void the_locks_of_a_killed_process_go_to_those_that_wait_with_what_it_wrote() {
+    Python ours = program(here, "killed");
+    Python theirs = program(there, "killed");
+    ours.run("lock(f, W, 0, 1); lock(opened(name, os.O_RDONLY), R, 1, 1); flock(f, LOCK_EX)");
+    ours.run("write(f, b'last words')");
+    beginToWait(there, theirs, "lock(f, W, how=F_SETLKW); flock(f, LOCK_EX)", 1);
+
+    ours.close();
+
+    assertThat(theirs.answer()).isEqualTo("ok");
+    assertThat(theirs.ask("pread(f, 99, 0)")).isEqualTo("b'last words'");
+  }
+
+  @Test
+  void a_signal_ends_a_wait_and_leaves_no_lock() {
+    Python theirs = program(there, "signal");
+    Python ours = program(here, "signal");
+    theirs.run("flock(f, LOCK_EX); lock(f, W)");
+
+    for (String wait : List.of("flock(f, LOCK_EX)", "lock(f, W, how=F_SETLKW)")) {
+      beginToWait(here, ours, wait, 1);
+      Shell.run("kill", "-USR1", ours.pid()).ok();
+      assertThat(ours.answer()).isEqualTo("EINTR");
+    }
+    Python killed = program(here, "signal");
+    beginToWait(here, killed, "flock(f, LOCK_EX)", 1);
+    killed.close();
+
+    theirs.run("flock(f, LOCK_UN); lock(f, U); flock(f, LOCK_EX | LOCK_NB); lock(f, W)");
+  }
+
+  @Test
+  void more_programs_may_wait_than_the_mount_has_threads() {
+    Python theirs = program(there, "crowd");
+    Python crowd = program(here, "crowd");
+    int waiters = 3 * THREADS;
+    theirs.run("flock(f, LOCK_EX); write(f, b'100')");
+    beginToWait(
+        here, crowd, "together(%d, lambda: count(name, 1, flock))".formatted(waiters), waiters);
+
+    assertThat(Shell.bash(here.root(), "echo served > beside; cat beside")).isEqualTo("served\n");
+    theirs.run("flock(f, LOCK_UN)");
+
+    assertThat(crowd.answer()).isEqualTo("ok");
+    assertThat(there.path("crowd")).hasContent(String.valueOf(100 + waiters));
+  }
+
+  @Test
+  void an_upgrade_waits_for_other_readers_and_two_by_flock_both_get_their_turn() {
+    Python ours = program(here, "upgrade");
+    Python theirs = program(there, "upgrade");
+    ours.run("lock(f, R); flock(f, LOCK_SH)");
+    theirs.run("lock(f, R); flock(f, LOCK_SH)");
+
+    assertThat(ours.ask("lock(f, W)")).isEqualTo("EAGAIN");
+    beginToWait(here, ours, "lock(f, W, how=F_SETLKW)", 1);
+    assertThat(theirs.ask("holder(f, W)")).as("kept meanwhile").isEqualTo("R 0+0 pid 0");
+    theirs.run("lock(f, U)");
+    assertThat(ours.answer()).isEqualTo("ok");
+
+    beginToWait(here, ours, "flock(f, LOCK_EX)", 1);
+    theirs.run("flock(f, LOCK_EX); flock(f, LOCK_UN)");
+    assertThat(ours.answer()).isEqualTo("ok");
+  }
+
+  @Test
+  void processes_of_one_host_that_would_wait_for_each_other_are_told() {
+    Python one = program(here, "deadlock");
+    Python other = program(here, "deadlock");
+    one.run("lock(f, W, 0, 1)");
+    other.run("lock(f, W, 1, 1)");
+    beginToWait(here, one, "lock(f, W, 1, 1, F_SETLKW)", 1);
+
+    assertThat(other.ask("lock(f, W, 0, 1, F_SETLKW)")).startsWith("EDEADL");
+    other.run("lock(f, U)");
+    assertThat(one.answer()).isEqualTo("ok");
+  }
+
+  @Test
+  @Tag("smoke")
+  void a_counter_and_a_database_that_two_hosts_change_lose_no_update() {
+    changeTogether(here, there, "through");
+  }
+
+  private void changeTogether(Mount one, Mount other, String name) {
+    List<Python> both = List.of(program(one, name), program(other, name));
+    for (String work :
+        List.of(
+            "count(name + '.flock', 15, flock)",
+            "count(name + '.fcntl', 15, lockf)",
+            "transact(name, 10)")) {
+      both.forEach(program -> program.begin(work));
+      both.forEach(program -> assertThat(program.answer()).as(work).isEqualTo("ok"));
+    }
+    assertThat(one.path(name + ".flock")).hasContent("30");
+    assertThat(other.path(name + ".fcntl")).hasContent("30");
+    String check = "select count(*), (select * from pragma_integrity_check) from t";
+    assertThat(both.get(0).ask("database(name).execute('%s').fetchone()".formatted(check)))
+        .isEqualTo("(20, 'ok')");
+  }
+
+  @Test
+  void hosts_with_write_back_lose_no_update_and_one_that_is_shut_down_lets_go() {
+    Mount leaving = mountWithJournal();
+    changeTogether(journaled, leaving, "back");
+
+    program(leaving, "left").run("flock(f, LOCK_EX)");
+    ProcessHandle process = ProcessHandle.of(leaving.pid()).orElseThrow();
+    process.destroy();
+    Mount.awaitEnd(process);
+
+    Python ours = program(here, "left");
+    Await.until( // long before its session would run out
+        "the lock",
+        Duration.ofSeconds(12),
+        () -> ours.ask("flock(f, LOCK_EX | LOCK_NB)").equals("ok"));
+  }
+
+  /** All in one test: each has to wait for a session to run out. */
+  @Test
+  void hosts_that_died_or_slept_lose_their_locks_and_what_they_wrote_under_them_never_lands() {
+    Mount dying = SharedCluster.get().mount(here.fileSystem());
+    program(dying, "dead").run("flock(f, LOCK_EX)");
+    List<Mount> sleeping = List.of(there, journaled);
+    List<Python> sleepers = new ArrayList<>();
+    List<Python> heirs = new ArrayList<>();
+    for (int i = 0; i < sleeping.size(); i++) {
+      sleepers.add(program(sleeping.get(i), "slept" + i));
+      heirs.add(program(here, "slept" + i));
+      sleepers.get(i).run("write(f, b'first'); fsync(f); flock(f, LOCK_EX)");
+      sleepers.get(i).run("kept = opened(name + '.kept'); flock(kept, LOCK_EX)");
+      sleepers.get(i).run("scratch = opened(name + '.tmp'); os.unlink(name + '.tmp')");
+    }
+    String pids = there.pid() + " " + journaled.pid();
+    dying.kill();
+    sleepers.forEach(sleeper -> sleeper.run("write(f, b'stale')"));
+    Shell.bash(here.root(), "kill -STOP " + pids);
+    try {
+      program(here, "dead").run("flock(f, LOCK_EX)");
+      heirs.forEach(heir -> heir.run("flock(f, LOCK_EX); write(f, b'newer'); flock(f, LOCK_UN)"));
+    } finally {
+      Shell.bash(here.root(), "kill -CONT " + pids);
+    }
+    Shell.run("umount", "-l", dying.root()).ok();
+
+    for (int i = 0; i < sleeping.size(); i++) {
+      Python sleeper = sleepers.get(i);
+      assertThat(sleeper.ask("write(f, b'later')")).isEqualTo("EIO");
+      assertThat(sleeper.ask("flock(f, LOCK_UN)")).isEqualTo("EIO");
+      sleeper.run("f = opened(name); flock(f, LOCK_EX)");
+      assertThat(sleeper.ask("pread(f, 99, 0)")).isEqualTo("b'newer'");
+      sleeper.run("write(f, b' again', 5); flock(f, LOCK_UN)");
+      assertThat(here.path("slept" + i)).hasContent("newer again");
+
+      // The lock that nobody took, and the file without a name, have survived.
+      sleeper.run("write(kept, b'mine'); fsync(kept); write(scratch, b'mine'); fsync(scratch)");
+      assertThat(heirs.get(i).ask("flock(opened(name + '.kept'), LOCK_EX | LOCK_NB)"))
+          .isEqualTo("EAGAIN");
+    }
+  }
+
+  @Test
+  void local_locks_count_on_their_host_alone_and_cost_nothing() {
+    Mount local = SharedCluster.get().mount(here.fileSystem(), "local_locks");
+    program(here, "local").run("flock(f, LOCK_EX); lock(f, W)");
+
+    program(local, "local").run("flock(f, LOCK_EX | LOCK_NB); lock(f, W)");
+
+    assertThat(program(local, "local").ask("lock(f, W)")).isEqualTo("EAGAIN");
+    assertThat(local.counted(LockTest::isAboutLocks)).isZero();
+    endPrograms();
+    local.unmount();
+  }
+
+  private static boolean isAboutLocks(String counter) {
+    return counter.startsWith("curvefs.meta.requests{")
+        && counter.contains("LOCK")
+        && !counter.contains("BLOCK");
+  }
+
+  @Test
+  void a_lock_and_its_end_are_one_request_each_and_other_files_cost_none() {
+    Python program = program(there, "counted");
+    program.run("flock(f, LOCK_EX); flock(f, LOCK_UN)");
+    double locks = there.counted(LockTest::isAboutLocks);
+    Shell.bash(there.root(), "echo a > plain; cat plain; echo b >> plain; rm plain");
+    assertThat(there.counted(LockTest::isAboutLocks)).isEqualTo(locks);
+
+    double before = there.counted(Mount.METADATA);
+    program.run("flock(f, LOCK_EX); flock(f, LOCK_UN)");
+    assertThat(there.counted(Mount.METADATA) - before).isEqualTo(2);
+    program.run("lock(f, W); lock(f, U)");
+    assertThat(there.counted(Mount.METADATA) - before).isEqualTo(4);
+    program.run("lock(f, U); close(f)");
+    assertThat(there.counted(Mount.METADATA) - before).isEqualTo(4);
+  }
+}

@@ -1,0 +1,605 @@
+package io.curvefs.e2e.project;
+
+import static com.tngtech.archunit.base.DescribedPredicate.alwaysTrue;
+import static com.tngtech.archunit.base.DescribedPredicate.not;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
+import static com.tngtech.archunit.core.domain.properties.HasName.Predicates.nameMatching;
+import static com.tngtech.archunit.lang.conditions.ArchConditions.dependOnClassesThat;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.JavaAccess;
+import com.tngtech.archunit.core.domain.JavaClass;
+import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.importer.ImportOption;
+import com.tngtech.archunit.core.importer.Location;
+import com.tngtech.archunit.junit.AnalyzeClasses;
+import com.tngtech.archunit.junit.ArchTest;
+import com.tngtech.archunit.lang.ArchCondition;
+import com.tngtech.archunit.lang.ArchRule;
+import com.tngtech.archunit.lang.ConditionEvents;
+import com.tngtech.archunit.lang.SimpleConditionEvent;
+import io.curvefs.localcluster.CurvefsHome;
+import java.time.Clock;
+import java.util.Arrays;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import org.jspecify.annotations.NullMarked;
+
+/** The allowed dependencies between packages, as docs/internals/architecture.md describes them. */
+@AnalyzeClasses(
+    packages = "io.curvefs",
+    importOptions = {
+      ImportOption.DoNotIncludeTests.class,
+      ArchitectureTest.DoNotIncludeTestJars.class,
+      ArchitectureTest.DoNotIncludeMessages.class
+    })
+class ArchitectureTest {
+  /** Excludes the test fixtures that modules share. */
+  static final class DoNotIncludeTestJars implements ImportOption {
+    @Override
+    public boolean includes(Location location) {
+      return !location.contains("-tests.jar");
+    }
+  }
+
+  /** Excludes generated messages, which are slow to import. The rules need only their names. */
+  static final class DoNotIncludeMessages implements ImportOption {
+    @Override
+    public boolean includes(Location location) {
+      return !location.contains("/io/curvefs/proto/");
+    }
+  }
+
+  /** The packages of the module {@code proto}. */
+  private static final String[] CONTRACT = {
+    "io.curvefs.proto..",
+    "io.curvefs.id..",
+    "io.curvefs.error..",
+    "io.curvefs.slice..",
+    "io.curvefs.posix.."
+  };
+
+  /** The packages of the modules {@code proto} and {@code runtime}. */
+  private static final String[] SHARED = join(CONTRACT, "io.curvefs.runtime..");
+
+  private static final String OBJECT_STORE = "io.curvefs.objectstore..";
+  private static final String DEVICE = "io.curvefs.space.device..";
+  private static final String VOLUME = "io.curvefs.space.format..";
+  private static final String SPACE = "io.curvefs.space..";
+  private static final String BITMAP = "io.curvefs.space.allocator.Bitmap([$].*)?";
+  private static final String CACHE = "io.curvefs.cache..";
+  private static final String METASERVER = "io.curvefs.metaserver..";
+  private static final String CLIENT = "io.curvefs.client..";
+  private static final String OURS = "io.curvefs..";
+
+  /** The packages of the module {@code command}. */
+  private static final String[] COMMAND = {
+    "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.csi..", "io.curvefs.localcluster.."
+  };
+
+  private static final String BENCH = "io.curvefs.bench..";
+
+  /** Subcommands and their nested classes, as opposed to the logic that shares their packages. */
+  private static final DescribedPredicate<JavaClass> COMMAND_CLASSES =
+      resideInAnyPackage(COMMAND).and(nameMatching(".*Command([$].*)?"));
+
+  @ArchTest
+  static final ArchRule contractDependsOnNoOtherModule = mayDependOnlyOn(CONTRACT, CONTRACT);
+
+  @ArchTest static final ArchRule runtimeDependsOnlyOnTheContract = mayDependOnlyOn(SHARED, SHARED);
+
+  @ArchTest
+  static final ArchRule objectStoreDependsOnlyOnSharedModules =
+      mayDependOnlyOn(new String[] {OBJECT_STORE}, join(SHARED, OBJECT_STORE));
+
+  @ArchTest
+  static final ArchRule volumeFormatDependsOnlyOnDevicesAndSharedModules =
+      mayDependOnlyOn(new String[] {DEVICE, VOLUME}, join(SHARED, DEVICE, VOLUME));
+
+  @ArchTest
+  static final ArchRule devicesDependOnlyOnLowLevelPackages =
+      mayDependOnlyOn(
+          new String[] {DEVICE},
+          new String[] {DEVICE, "io.curvefs.runtime.flow..", "io.curvefs.runtime.libc.."});
+
+  @ArchTest
+  static final ArchRule devicePackagesFormNoCycle =
+      slices().matching("io.curvefs.space.device.(**)").should().beFreeOfCycles();
+
+  @ArchTest
+  static final ArchRule deviceUsersDoNotDependOnDrivers =
+      noClasses()
+          .that(resideInAPackage(OURS).and(not(resideInAnyPackage(DEVICE))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              "io.curvefs.space.device.posix..",
+              "io.curvefs.space.device.local..",
+              "io.curvefs.space.device.remote..",
+              "io.curvefs.space.device.nbd..",
+              "io.curvefs.space.device.iscsi..");
+
+  @ArchTest
+  static final ArchRule cacheDependsOnlyOnSharedModules =
+      mayDependOnlyOn(new String[] {CACHE}, join(SHARED, CACHE));
+
+  @ArchTest
+  static final ArchRule spaceDependsOnlyOnSharedModules =
+      mayDependOnlyOn(new String[] {SPACE}, join(SHARED, SPACE));
+
+  @ArchTest
+  static final ArchRule volumeAddressTypesAreSelfContained =
+      mayDependOnlyOn(new String[] {"io.curvefs.space"}, new String[] {"io.curvefs.space"});
+
+  @ArchTest
+  static final ArchRule bitmapIsSelfContained =
+      noClasses()
+          .that()
+          .haveNameMatching(BITMAP)
+          .should()
+          .dependOnClassesThat(resideInAPackage(OURS).and(not(nameMatching(BITMAP))));
+
+  @ArchTest
+  static final ArchRule allocatorDoesNotDependOnDevices =
+      mayDependOnlyOn(
+          new String[] {"io.curvefs.space.allocator.."},
+          new String[] {"io.curvefs.space", "io.curvefs.space.allocator.."});
+
+  @ArchTest
+  static final ArchRule onlyTheMetaserverUsesTheAllocator =
+      noClasses()
+          .that(resideInAPackage(OURS).and(not(resideInAnyPackage(SPACE, METASERVER))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage("io.curvefs.space.allocator..");
+
+  @ArchTest
+  static final ArchRule metaserverDoesNotDependOnClientOrCache =
+      mayDependOnlyOn(new String[] {METASERVER}, join(SHARED, METASERVER, OBJECT_STORE, SPACE));
+
+  @ArchTest
+  static final ArchRule balancingPolicyDependsOnlyOnIds =
+      mayDependOnlyOn(
+          new String[] {"io.curvefs.metaserver.balance.."},
+          new String[] {"io.curvefs.id..", "io.curvefs.metaserver.balance.."});
+
+  @ArchTest
+  static final ArchRule onlyAdministrativeCommandsDependOnTheMetaserver =
+      noClasses()
+          .that(
+              resideInAPackage(OURS)
+                  .and(
+                      not(
+                          resideInAnyPackage(
+                              METASERVER,
+                              "io.curvefs.cli.server",
+                              "io.curvefs.cli.backup",
+                              "io.curvefs.cli.dump",
+                              "io.curvefs.cli.fs",
+                              "io.curvefs.cli.cluster"))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAPackage(METASERVER);
+
+  @ArchTest
+  static final ArchRule nothingDependsOnTheBenchModule =
+      noClasses()
+          .that(resideInAPackage(OURS).and(not(resideInAnyPackage(BENCH))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(BENCH);
+
+  @ArchTest
+  static final ArchRule mountDoesNotDependOnCommands =
+      noClasses()
+          .that(resideInAPackage(CLIENT).and(not(resideInAnyPackage(COMMAND))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(COMMAND);
+
+  @ArchTest
+  static void eachPackageBelongsToOneModule(JavaClasses ours) {
+    Map<String, Set<String>> modules = new TreeMap<>();
+    for (JavaClass one : ours) {
+      String file = one.getSource().orElseThrow().getUri().toString();
+      String module = file.substring(0, file.lastIndexOf(one.getPackageName().replace('.', '/')));
+      modules.computeIfAbsent(one.getPackageName(), name -> new TreeSet<>()).add(module);
+    }
+    assertThat(modules).allSatisfy((name, places) -> assertThat(places).hasSize(1));
+  }
+
+  @ArchTest
+  static void topLevelClassNamesAreUnique(JavaClasses ours) {
+    assertThat(
+            ours.stream()
+                .filter(JavaClass::isTopLevelClass)
+                .map(JavaClass::getSimpleName)
+                .filter(name -> !name.equals("package-info")))
+        .doesNotHaveDuplicates();
+  }
+
+  @ArchTest
+  static final ArchRule benchmarksDoNotDependOnMountInternals =
+      noClasses()
+          .that()
+          .resideInAnyPackage(
+              "io.curvefs.cli.bench..",
+              "io.curvefs.bench.epochs..",
+              "io.curvefs.bench.crash..",
+              "io.curvefs.localcluster..",
+              "io.curvefs.cli.quickstart..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              CACHE,
+              "io.curvefs.client.meta..",
+              "io.curvefs.client.file..",
+              "io.curvefs.client.vfs..",
+              "io.curvefs.client.fuse..");
+
+  @ArchTest
+  static final ArchRule vfsDoesNotDependOnPathsOrFuse =
+      noClasses()
+          .that()
+          .resideInAnyPackage(
+              "io.curvefs.client.vfs..",
+              "io.curvefs.client.file.object..",
+              "io.curvefs.client.file.writeback",
+              "io.curvefs.client.file.prefetch..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage("java.nio.file..", "jnr..", "ru.serce..", "io.curvefs.client.fuse..");
+
+  @ArchTest
+  static final ArchRule warmupDoesNotDependOnFuseOrCommands =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.client.warmup..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              OBJECT_STORE,
+              "io.curvefs.client.vfs..",
+              "io.curvefs.client.fuse..",
+              "io.curvefs.client.mount..",
+              "io.curvefs.cli..",
+              "jnr..");
+
+  @ArchTest
+  static final ArchRule defragmentationDoesNotDependOnFuseCommandsOrDevices =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.cli.volume.defrag..")
+          .should()
+          .dependOnClassesThat(
+              resideInAnyPackage(
+                      OBJECT_STORE,
+                      DEVICE,
+                      "io.curvefs.client.file.object..",
+                      "io.curvefs.client.file.writeback..",
+                      "io.curvefs.client.vfs..",
+                      "io.curvefs.client.fuse..",
+                      "io.curvefs.client.mount..",
+                      "io.curvefs.cli.bench..",
+                      "io.curvefs.cli.support..",
+                      "io.curvefs.cli.volume",
+                      "jnr..")
+                  .or(COMMAND_CLASSES));
+
+  @ArchTest
+  static final ArchRule trashAndQuotaLogicDoesNotDependOnFuseCommandsOrFileData =
+      noClasses()
+          .that(
+              logicIn("io.curvefs.cli.trash..", "io.curvefs.cli.quota..", "io.curvefs.cli.paths.."))
+          .should()
+          .dependOnClassesThat(
+              resideInAnyPackage(
+                      OBJECT_STORE,
+                      DEVICE,
+                      CACHE,
+                      "io.curvefs.client.file.object..",
+                      "io.curvefs.client.file.writeback..",
+                      "io.curvefs.client.file.volume..",
+                      "io.curvefs.client.vfs..",
+                      "io.curvefs.client.fuse..",
+                      "io.curvefs.client.mount..",
+                      "io.curvefs.cli.support..",
+                      "jnr..")
+                  .or(COMMAND_CLASSES));
+
+  @ArchTest
+  static final ArchRule cloneLogicDoesNotDependOnMountInternals =
+      noClasses()
+          .that(logicIn("io.curvefs.cli.clone.."))
+          .should()
+          .dependOnClassesThat(
+              resideInAPackage(OURS)
+                  .and(
+                      not(
+                          logicIn(
+                              "io.curvefs.cli.clone..",
+                              "io.curvefs.client.text..",
+                              "io.curvefs.runtime.libc.."))));
+
+  @ArchTest
+  static final ArchRule textFormattingIsSelfContained =
+      mayDependOnlyOn(
+          new String[] {"io.curvefs.client.text.."}, new String[] {"io.curvefs.client.text.."});
+
+  @ArchTest
+  static final ArchRule throttlingIsSelfContained =
+      mayDependOnlyOn(
+          new String[] {"io.curvefs.client.throttle.."},
+          new String[] {"io.curvefs.client.throttle.."});
+
+  @ArchTest
+  static final ArchRule metadataClientDoesNotDependOnFileData =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.client.meta..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              CACHE,
+              OBJECT_STORE,
+              "io.curvefs.client.file.object..",
+              "io.curvefs.client.file.writeback..",
+              "io.curvefs.client.vfs..");
+
+  @ArchTest
+  static final ArchRule journalDoesNotDependOnStoresOrFiles =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.client.file.writeback.journal..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              OBJECT_STORE,
+              "io.curvefs.client.meta..",
+              "io.curvefs.client.file.object..",
+              "io.curvefs.client.file.writeback",
+              "io.curvefs.client.vfs..");
+
+  @ArchTest
+  static final ArchRule onlyWritebackUsesTheWriteStateOfObjectFiles =
+      noClasses()
+          .that()
+          .resideOutsideOfPackages(
+              "io.curvefs.client.file.object..", "io.curvefs.client.file.writeback..")
+          .should()
+          .dependOnClassesThat()
+          .haveNameMatching(
+              ".*client.file.object.(WriteState|PendingBlock|PendingBlocks|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|ChunkMap|DirtyBlock|DirtyBlocks)");
+
+  @ArchTest
+  static final ArchRule siblingPrefetchDoesNotDependOnFileData =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.client.file.prefetch..")
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(
+              CACHE,
+              OBJECT_STORE,
+              "io.curvefs.client.file.object..",
+              "io.curvefs.client.file.writeback..",
+              "io.curvefs.client.vfs..");
+
+  @ArchTest
+  static final ArchRule accessLogAndProfilerAreSelfContained =
+      noClasses()
+          .that(logicIn("io.curvefs.client.accesslog..", "io.curvefs.cli.profile.."))
+          .should()
+          .dependOnClassesThat(
+              resideInAPackage(OURS)
+                  .and(not(logicIn("io.curvefs.client.accesslog..", "io.curvefs.cli.profile.."))));
+
+  @ArchTest
+  static final ArchRule purePackagesUseNoIoThreadsClockOrRandomness =
+      noClasses()
+          .that(
+              logicIn(
+                  "io.curvefs.slice..",
+                  "io.curvefs.posix..",
+                  "io.curvefs.id..",
+                  "io.curvefs.space",
+                  "io.curvefs.space.allocator..",
+                  "io.curvefs.cache.readahead..",
+                  "io.curvefs.cli.stats..",
+                  "io.curvefs.metaserver.balance..",
+                  "io.curvefs.metaserver.state..",
+                  "io.curvefs.metaserver.operation.."))
+          .should(
+              dependOnClassesThat(
+                  resideInAnyPackage("java.net..", "java.nio.file..", "java.util.concurrent..")
+                      .or(isOneOf(Thread.class, Random.class, Clock.class))))
+          .orShould(callImpureMethods());
+
+  @ArchTest
+  static final ArchRule onlyTheS3AdapterUsesTheAwsSdk =
+      only("software.amazon..", "io.curvefs.objectstore.s3..", "io.curvefs.objectstore.embedded..");
+
+  @ArchTest
+  static final ArchRule onlyStoreAndRaftUseRocksDb =
+      only("org.rocksdb..", "io.curvefs.metaserver.store..", "io.curvefs.metaserver.raft..");
+
+  @ArchTest
+  static final ArchRule onlyTheRaftPackageUsesJraft =
+      only("com.alipay..", "io.curvefs.metaserver.raft..");
+
+  @ArchTest
+  static final ArchRule onlyTheMemcachedTierUsesXmemcached =
+      only("net.rubyeye..", "io.curvefs.cache.memcached..");
+
+  @ArchTest
+  static final ArchRule onlyMetricsAndWiringUsePrometheus =
+      only(
+          "io.micrometer.prometheusmetrics..",
+          "io.curvefs.runtime.metrics..",
+          "io.curvefs.client.mount..",
+          "io.curvefs.cli.server..",
+          "io.curvefs.cli.mount..");
+
+  @ArchTest
+  static final ArchRule onlyRpcAndRaftUseNettyChannels =
+      only("io.netty.channel..", "io.curvefs.runtime.rpc..", "io.curvefs.metaserver.raft..");
+
+  @ArchTest
+  static final ArchRule onlyTheBindingsUseJnr =
+      only(
+          "jnr..",
+          "io.curvefs.runtime.libc..",
+          "io.curvefs.space.device.nbd..",
+          "io.curvefs.space.device.iscsi..",
+          "io.curvefs.client.fuse.jnr..");
+
+  @ArchTest
+  static final ArchRule onlyListedPackagesMakeNativeCalls =
+      only(
+          "io.curvefs.runtime.libc..",
+          "io.curvefs.runtime.libc..",
+          DEVICE,
+          "io.curvefs.cli.clone..",
+          "io.curvefs.client.fuse.jnr..",
+          "io.curvefs.client.meta.lease..",
+          "io.curvefs.client.mount..",
+          "io.curvefs.bench.crash..",
+          "io.curvefs.cli.bench..");
+
+  @ArchTest
+  static final ArchRule onlyCommandsAndTheirOptionsUsePicocli =
+      noClasses()
+          .that(
+              resideInAPackage(OURS)
+                  .and(
+                      not(
+                          COMMAND_CLASSES
+                              .or(
+                                  resideInAnyPackage(
+                                      "io.curvefs.client.cli",
+                                      "io.curvefs.cli.support",
+                                      "io.curvefs.cli.manual",
+                                      "io.curvefs.bench"))
+                              .or(
+                                  nameMatching(
+                                      ".*[.](BucketAddressing|BucketCredentialOptions|BucketUpdateOptions|ConfigFile|FailedListOptions|LoadBucketOptions|VolumeCreateOptions)([$].*)?")))))
+          .should()
+          .dependOnClassesThat()
+          .resideInAPackage("picocli..");
+
+  @ArchTest
+  static final ArchRule packagesFormNoCycle =
+      slices().matching("io.curvefs.(**)").should().beFreeOfCycles();
+
+  /** Running processes are recognized by this name, so it stays in a package of its own. */
+  @ArchTest
+  static void theMainClassKeepsItsName(JavaClasses ours) {
+    assertThat(
+            ours.stream()
+                .filter(resideInAPackage("io.curvefs.client.cli"))
+                .map(JavaClass::getName)
+                .filter(name -> !name.endsWith("package-info")))
+        .containsExactly(CurvefsHome.MAIN_CLASS);
+  }
+
+  @ArchTest
+  static final ArchRule metaserverPackagesFormNoCycle =
+      slices().matching("io.curvefs.metaserver.(*)..").should().beFreeOfCycles();
+
+  @ArchTest
+  static final ArchRule clientPackagesFormNoCycle =
+      slices().matching("io.curvefs.client.(*)..").should().beFreeOfCycles();
+
+  @ArchTest
+  static final ArchRule cachePackagesFormNoCycle =
+      slices().matching("io.curvefs.cache.(*)..").should().beFreeOfCycles();
+
+  @ArchTest
+  static final ArchRule namesAreNotGeneric =
+      noClasses()
+          .that()
+          .resideInAPackage(OURS)
+          .should()
+          .haveNameMatching(".*\\.(util|utils|common|helper|helpers|misc|impl|base|manager)\\..*")
+          .orShould()
+          .haveNameMatching(".*(Util|Utils|Helper|Manager|Impl|Base)");
+
+  @ArchTest
+  static final ArchRule everyPackageIsNullMarked =
+      classes().that(resideInAPackage(OURS)).should(resideInANullMarkedPackage());
+
+  private static ArchRule mayDependOnlyOn(String[] packages, String[] allowed) {
+    return noClasses()
+        .that()
+        .resideInAnyPackage(packages)
+        .should()
+        .dependOnClassesThat(resideInAPackage(OURS).and(not(resideInAnyPackage(allowed))));
+  }
+
+  private static DescribedPredicate<JavaClass> logicIn(String... packages) {
+    return resideInAnyPackage(packages).and(not(COMMAND_CLASSES));
+  }
+
+  private static ArchRule only(String library, String... users) {
+    return noClasses()
+        .that(resideInAPackage(OURS).and(not(resideInAnyPackage(users))))
+        .should()
+        .dependOnClassesThat()
+        .resideInAPackage(library);
+  }
+
+  private static String[] join(String[] some, String... more) {
+    String[] all = Arrays.copyOf(some, some.length + more.length);
+    System.arraycopy(more, 0, all, some.length, more.length);
+    return all;
+  }
+
+  private static DescribedPredicate<JavaClass> isOneOf(Class<?>... classes) {
+    DescribedPredicate<JavaClass> any = not(alwaysTrue());
+    for (Class<?> one : classes) {
+      any = any.or(JavaClass.Predicates.equivalentTo(one));
+    }
+    return any;
+  }
+
+  /** Pure code gets time and random values as input, so that it is deterministic. */
+  private static ArchCondition<JavaClass> callImpureMethods() {
+    Set<String> impure =
+        Set.of(
+            "java.lang.System.currentTimeMillis",
+            "java.lang.System.nanoTime",
+            "java.lang.System.getenv",
+            "java.lang.Math.random",
+            "java.time.Instant.now",
+            "java.util.UUID.randomUUID");
+    return new ArchCondition<>("read the clock, the environment or random values") {
+      @Override
+      public void check(JavaClass item, ConditionEvents events) {
+        for (JavaAccess<?> access : item.getAccessesFromSelf()) {
+          String called = access.getTargetOwner().getName() + "." + access.getName();
+          events.add(
+              new SimpleConditionEvent(item, impure.contains(called), access.getDescription()));
+        }
+      }
+    };
+  }
+
+  private static ArchCondition<JavaClass> resideInANullMarkedPackage() {
+    return new ArchCondition<>("reside in a package that is @NullMarked") {
+      @Override
+      public void check(JavaClass item, ConditionEvents events) {
+        boolean marked = item.getPackage().isAnnotatedWith(NullMarked.class);
+        events.add(
+            new SimpleConditionEvent(item, marked, item.getPackageName() + " is not @NullMarked"));
+      }
+    };
+  }
+}

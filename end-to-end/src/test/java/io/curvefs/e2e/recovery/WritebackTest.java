@@ -1,0 +1,271 @@
+package io.curvefs.e2e.recovery;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.function.BiConsumer;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInfo;
+import org.junit.jupiter.api.Timeout;
+
+/** {@code -o writeback}: what close and fsync have acknowledged, with the object store away. */
+@Timeout(300)
+@Tag("extended")
+class WritebackTest {
+  private static final Duration LONG = Duration.ofSeconds(90);
+  private static final String FILE_SYSTEM = "writeback";
+  private static Cluster cluster;
+  private static Mount other;
+
+  /** Of the test, in every mount. */
+  private String directory;
+
+  @BeforeAll
+  static void start() {
+    cluster = new Cluster(1);
+    cluster.createFileSystem(FILE_SYSTEM);
+    other = cluster.mount(FILE_SYSTEM, "attr_timeout=0", "entry_timeout=0");
+  }
+
+  @AfterAll
+  static void stop() {
+    other.unmount();
+    cluster.close();
+  }
+
+  @BeforeEach
+  void createDirectory(TestInfo test) throws IOException {
+    directory = test.getTestMethod().orElseThrow().getName();
+    Files.createDirectory(other.path(directory));
+  }
+
+  private Path in(Mount mount) {
+    return mount.path(directory);
+  }
+
+  private static Mount mount(String... options) {
+    String[] all = new String[options.length + 2];
+    all[0] = "writeback";
+    all[1] = "s3_timeout=3";
+    System.arraycopy(options, 0, all, 2, options.length);
+    return cluster.mount(FILE_SYSTEM, all);
+  }
+
+  private static byte[] random(long seed, int length) {
+    byte[] bytes = new byte[length];
+    new Random(seed).nextBytes(bytes);
+    return bytes;
+  }
+
+  private static double pending(Mount mount) {
+    return mount.statistics().get("curvefs.writeback.bytes");
+  }
+
+  private static void awaitUploaded(Mount mount) {
+    Await.until("the upload", LONG, () -> pending(mount) == 0);
+  }
+
+  private static Map<String, byte[]> writeFiles(Path directory, int count) throws IOException {
+    Map<String, byte[]> written = new TreeMap<>();
+    for (int i = 0; i < count; i++) {
+      byte[] content = random(i, i % 10 == 0 ? 5_000_000 : 1 + i * 1000);
+      Path file = directory.resolve("f" + i);
+      if (i % 2 == 0) {
+        Files.write(file, content);
+      } else {
+        try (RandomAccessFile out = new RandomAccessFile(file.toFile(), "rw")) {
+          out.write(content);
+          out.getFD().sync();
+        }
+      }
+      written.put("f" + i, content);
+    }
+    return written;
+  }
+
+  private static void check(Path directory, Map<String, byte[]> written) throws IOException {
+    for (Map.Entry<String, byte[]> entry : written.entrySet()) {
+      Path file = directory.resolve(entry.getKey());
+      assertThat(Files.size(file)).as(entry.getKey()).isEqualTo(entry.getValue().length);
+      assertThat(Files.readAllBytes(file)).as(entry.getKey()).isEqualTo(entry.getValue());
+    }
+  }
+
+  @Test
+  @Tag("smoke")
+  void close_returns_without_the_object_store_and_umount_waits_until_others_see_it_all()
+      throws Exception {
+    Mount mount = mount();
+    Path old = in(mount).resolve("old");
+    Files.writeString(old, "as it was");
+    awaitUploaded(mount);
+    assertThat(Files.readString(in(other).resolve("old"))).isEqualTo("as it was");
+    cluster.s3().kill();
+    Map<String, byte[]> written;
+    try {
+      written = writeFiles(in(mount), 12);
+      Files.writeString(old, "as it is now");
+      check(in(mount), written);
+      mount.dropCaches();
+      check(in(mount), written);
+      assertThat(Files.readString(old)).isEqualTo("as it is now");
+      assertThat(pending(mount)).isPositive();
+      Pattern staged = Pattern.compile("\"staged_bytes\" : [1-9]");
+      Await.until(
+          "its admins to see that",
+          Duration.ofSeconds(60),
+          () -> staged.matcher(cluster.run(List.of("clients", "--json")).ok().out()).find());
+      for (String name : written.keySet()) {
+        assertThat(Files.readAllBytes(in(other).resolve(name))).as("elsewhere: " + name).isEmpty();
+      }
+      String refused =
+          Shell.run(Checkout.CURVEFS, "umount", "--wait-max", "3", mount.root()).oneLineError();
+      assertThat(refused).contains("still mounted", "13 files", "--no-wait");
+      assertThat(mount.isMounted()).isTrue();
+    } finally {
+      cluster.startS3();
+    }
+    mount.unmount();
+    written.put("old", "as it is now".getBytes());
+    check(in(other), written);
+  }
+
+  @Test
+  void the_next_mount_has_all_that_was_acknowledged_and_uploads_it_wherever_its_cache_is()
+      throws Exception {
+    Mount mount = mount("cache_dir=" + cluster.directory().resolve("cache-before"));
+    cluster.s3().kill();
+    Map<String, byte[]> written;
+    try {
+      written = writeFiles(in(mount), 12);
+      mount.kill();
+    } finally {
+      cluster.startS3();
+    }
+    mount.mount();
+    check(in(mount), written);
+    awaitUploaded(mount);
+    check(in(other), written);
+    mount.dropCaches();
+    check(in(mount), written);
+
+    cluster.s3().kill();
+    Path later = in(mount).resolve("later");
+    try {
+      Files.createDirectory(later);
+      written = writeFiles(later, 5);
+      ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
+      process.destroy();
+      Mount.awaitEnd(process);
+      assertThat(mount.log()).contains("5 files", "are not uploaded");
+    } finally {
+      cluster.startS3();
+    }
+    mount.mountWith("cache_dir=" + cluster.directory().resolve("cache-after"));
+    check(later, written);
+    awaitUploaded(mount);
+    check(in(other).resolve("later"), written);
+    mount.unmount();
+  }
+
+  @Test
+  void a_mount_without_the_option_uploads_what_one_with_it_has_left() throws Exception {
+    String cache = "cache_dir=" + cluster.directory().resolve("cache-left");
+    Mount mount = mount(cache);
+    cluster.s3().kill();
+    Map<String, byte[]> written;
+    try {
+      written = writeFiles(in(mount), 10);
+      ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
+      Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
+      assertThat(left.err()).contains("bytes remain in");
+      assertThat(process.isAlive()).isFalse();
+      assertThat(mount.log()).contains("the next mount of this file system on this host");
+    } finally {
+      cluster.startS3();
+    }
+    Mount plain = cluster.mount(FILE_SYSTEM, cache);
+    check(in(plain), written);
+    awaitUploaded(plain);
+    check(in(other), written);
+    Files.writeString(in(plain).resolve("through"), "through");
+    assertThat(Files.readString(in(other).resolve("through"))).isEqualTo("through");
+    plain.unmount();
+  }
+
+  /** Unmounts with nobody left to talk to; what was written is there after the next mount. */
+  private void unmountAlone(BiConsumer<Mount, ProcessHandle> umount) throws IOException {
+    Mount mount = mount("meta_timeout=5");
+    cluster.s3().kill();
+    Map<String, byte[]> written;
+    try {
+      written = writeFiles(in(mount), 5);
+      ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
+      cluster.metaserver(1).kill();
+      umount.accept(mount, process);
+    } finally {
+      cluster.startMetaserver(1);
+      cluster.startS3();
+    }
+    mount.mount();
+    check(in(mount), written);
+    mount.unmount();
+    check(in(other), written);
+  }
+
+  @Tag("long")
+  @Test
+  void without_a_metaserver_umount_leaves_the_journal_when_it_is_told_to() throws IOException {
+    unmountAlone(
+        (mount, process) -> {
+          Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
+          assertThat(left.err()).contains("bytes remain in");
+          assertThat(process.isAlive()).isFalse();
+        });
+  }
+
+  @Test
+  void without_a_metaserver_umount_says_what_is_pending_and_that_it_did_not_finish()
+      throws IOException {
+    unmountAlone(
+        (mount, process) -> {
+          Shell.Result ended =
+              Shell.run(Checkout.CURVEFS, "umount", "--wait-max", "3", mount.root());
+          assertThat(ended.exit()).as("exit; err: %s", ended.err()).isNotZero();
+          assertThat(ended.err())
+              .contains("5 files", "are not in the object store after 3 s", "--no-wait");
+          assertThat(process.isAlive()).isTrue();
+          process.destroy();
+          Mount.awaitEnd(process);
+        });
+  }
+
+  @Test
+  void a_journal_has_one_mount_at_a_time() {
+    String journal = "writeback_dir=" + cluster.directory().resolve("shared");
+    Mount mount = mount(journal);
+    Mount second = cluster.unmounted(FILE_SYSTEM, "writeback", journal);
+    assertThat(second.tryMount().oneLineError()).contains("in use by process", "writeback_dir=DIR");
+    mount.unmount();
+    second.mount();
+    second.unmount();
+  }
+}

@@ -1,0 +1,17 @@
+package io.curvefs.client.file;
+
+import io.curvefs.id.InodeId;
+
+/** Is notified of this mount's own changes to file data. Must not block. */
+public interface FileDataListener {
+  /**
+   * Reports that this mount has changed a file's data.
+   *
+   * @param dataVersion the version after the change. The change was applied to the preceding
+   *     version, unless another mount modified the file in between
+   */
+  void changedLocally(InodeId inode, long dataVersion);
+
+  /** Reports that data written by this mount, which local readers may have seen, has been lost. */
+  void localWritesLost(InodeId inode);
+}

@@ -1,0 +1,165 @@
+package io.curvefs.client.file;
+
+import io.curvefs.cache.LocalFileCopy;
+import io.curvefs.cache.page.PagedRange;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** Reads, writes and flushes the data of one file. Shared by all its handles. Thread-safe. */
+public interface FileIo {
+  InodeId inode();
+
+  /** Applies the metadata returned by an open, which then also applies to the other handles. */
+  void opened(NamespaceClient.OpenedInode opened);
+
+  /** Creates a tracker for one reader's access pattern, which drives read-ahead. */
+  ReadStream stream(long readAheadBytesMax);
+
+  /**
+   * Reads into dst until it is full or the file ends.
+   *
+   * @param attributes the attributes as this mount sees them
+   * @return the bytes read; 0 at the end of the file
+   */
+  int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException;
+
+  /**
+   * Like {@link #read}, but without a copy. Returns null unless the whole range is cached in memory
+   * in one piece; the caller then reads it.
+   */
+  default @Nullable PagedRange borrow(
+      ReadStream stream, long offset, int length, Attributes attributes) throws IOException {
+    return null;
+  }
+
+  /**
+   * Returns the local copy of the file's data, or null if there is none. Later reads may then
+   * create one.
+   *
+   * @param attributes the attributes as this mount sees them
+   */
+  default @Nullable LocalFileCopy localCopy(Attributes attributes) {
+    return null;
+  }
+
+  /**
+   * Accepts bytes, which stay dirty until they are durable or dropped. The position of src advances
+   * over those that were accepted.
+   *
+   * @param failuresSeen {@link #failures} when the writer opened the file. If data was dropped
+   *     since, the write fails: it could leave a hole where that data was
+   */
+  void write(long offset, ByteBuffer src, long failuresSeen) throws IOException;
+
+  /** Writes data for a writer that depends on no earlier write. */
+  default void write(long offset, ByteBuffer src) throws IOException {
+    write(offset, src, failures());
+  }
+
+  /**
+   * Returns once everything written is durable.
+   *
+   * @throws IOException the data is still dirty and will be retried, unless {@link #failures} grew
+   */
+  void flush() throws IOException;
+
+  /**
+   * Returns the current position in the file's sequence of writes. A handle records it before its
+   * first write, for {@link #flushOnClose}.
+   */
+  default long writeSequence() {
+    return 0;
+  }
+
+  /**
+   * Completes close(2) after writes: does a {@link #flush}, and ensures that other mounts do not
+   * see only part of the writes.
+   *
+   * @param since the {@link #writeSequence} before the first of them
+   */
+  default void flushOnClose(long since) throws IOException {
+    flush();
+  }
+
+  /** Returns once all written data is committed and visible to other mounts. */
+  void drain() throws IOException;
+
+  /**
+   * Attaches an attribute change to the pending commit of written data, so both go in one request.
+   * The change is visible on this mount immediately.
+   *
+   * @param set must not include a length
+   * @return false if no commit is certain to follow; the caller must then use {@link
+   *     #setAttributes}
+   */
+  boolean attachToCommit(SetAttributes.Builder set);
+
+  /**
+   * Changes attributes in order with earlier writes, so that a write's time or length never
+   * overrides values set after it.
+   *
+   * @param action performs the change on the metaserver
+   */
+  Attributes setAttributes(SetAttributes.Builder set, AttributeSource action) throws IOException;
+
+  /**
+   * Zeroes a range in order with earlier writes, and frees its storage. The file length is
+   * unchanged, and any part of the range past the end is ignored.
+   *
+   * @return the attributes afterwards; empty if nothing changed
+   */
+  Optional<Attributes> punchHole(long offset, long length) throws IOException;
+
+  /**
+   * Returns whether the data is stored as objects, so space is unlimited and files can share data.
+   */
+  default boolean isInBucket() {
+    return false;
+  }
+
+  /**
+   * Signals that the file is about to grow without a write. Other mounts see zeros there until it
+   * is written.
+   */
+  default void beforeExtend() {}
+
+  /**
+   * Signals that the data was changed other than by a write, such as by a truncate or another
+   * mount.
+   */
+  void changed();
+
+  /** Returns whether there is written data that other mounts cannot see yet. */
+  boolean isDirty();
+
+  /**
+   * Returns the attributes as this mount sees them. The uncommitted state is captured before the
+   * committed attributes are fetched, so a concurrent commit appears in at least one of the two.
+   */
+  Attributes withUncommitted(AttributeSource committed) throws StatusException;
+
+  /** How often dirty data of this file was dropped. */
+  long failures();
+
+  /** The error for a writer whose file has had dirty data dropped. */
+  static StatusException dataDropped(InodeId inode) {
+    return new StatusException(
+        ErrorCode.EIO,
+        "data written to inode " + inode + " was dropped (the log has the cause): open it again");
+  }
+
+  /** Supplies a file's attributes. */
+  @FunctionalInterface
+  interface AttributeSource {
+    Attributes get() throws StatusException;
+  }
+}

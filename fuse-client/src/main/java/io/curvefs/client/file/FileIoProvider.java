@@ -1,0 +1,49 @@
+package io.curvefs.client.file;
+
+import io.curvefs.client.file.prefetch.SiblingReadAhead;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Provides access to the data of all files of a mount. Thread-safe. */
+public interface FileIoProvider extends AutoCloseable {
+  /** Opens a file's data. All openers share one instance, and each must close it. */
+  FileIo open(InodeId inode);
+
+  /** Returns the file's instance if it is open or has uncommitted data; otherwise null. */
+  @Nullable FileIo find(InodeId inode);
+
+  /**
+   * Releases one {@link #open}. Unflushed data is discarded on the last close only, because other
+   * openers may still be writing.
+   */
+  void close(FileIo file);
+
+  /**
+   * Returns the prefetcher that fetches small files before they are opened. It must be notified of
+   * listings and opens.
+   */
+  SiblingReadAhead siblings();
+
+  /**
+   * Flushes every file.
+   *
+   * @return one line for each file that could not be written
+   */
+  List<String> flushAll();
+
+  /**
+   * Waits until all data closed or flushed on this mount is visible to other mounts. Usually it
+   * already is.
+   */
+  default void awaitVisible() throws IOException {}
+
+  default UploadBacklog backlog() {
+    return UploadBacklog.NONE;
+  }
+
+  /** Call {@link #flushAll} first. */
+  @Override
+  void close();
+}

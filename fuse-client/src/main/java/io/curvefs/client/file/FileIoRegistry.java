@@ -1,0 +1,140 @@
+package io.curvefs.client.file;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks one I/O object for each file of a mount that is open or still has data to commit.
+ * Thread-safe.
+ *
+ * @param <F> the type of the I/O objects
+ */
+public final class FileIoRegistry<F extends FileIo> {
+  private static final Logger log = LoggerFactory.getLogger(FileIoRegistry.class);
+  private static final int FLUSH_THREADS = 64;
+
+  private final Function<InodeId, F> make;
+  private final Consumer<F> lastClosed;
+  private final Predicate<F> isKept;
+
+  @GuardedBy("this")
+  private final Map<InodeId, RefCountedFile<F>> files = new HashMap<>();
+
+  private static final class RefCountedFile<F> {
+    final F file;
+    int openers;
+
+    RefCountedFile(F file) {
+      this.file = file;
+    }
+  }
+
+  /**
+   * Creates an empty table.
+   *
+   * @param lastClosed called on the last close of a file; must not block
+   * @param isKept whether a file must be retained although it is not open
+   */
+  public FileIoRegistry(Function<InodeId, F> make, Consumer<F> lastClosed, Predicate<F> isKept) {
+    this.make = make;
+    this.lastClosed = lastClosed;
+    this.isKept = isKept;
+  }
+
+  @GuardedBy("this")
+  private RefCountedFile<F> held(InodeId inode) {
+    return files.computeIfAbsent(inode, i -> new RefCountedFile<>(make.apply(i)));
+  }
+
+  /** See {@link FileIoProvider#open}. */
+  public synchronized F open(InodeId inode) {
+    RefCountedFile<F> held = held(inode);
+    held.openers++;
+    return held.file;
+  }
+
+  /** Retains a file without opening it. {@link #removeIfIdle} must be called later. */
+  public synchronized F retain(InodeId inode) {
+    return held(inode).file;
+  }
+
+  /** See {@link FileIoProvider#find}. */
+  public synchronized @Nullable F find(InodeId inode) {
+    RefCountedFile<F> held = files.get(inode);
+    return held == null ? null : held.file;
+  }
+
+  /** See {@link FileIoProvider#close(FileIo)}. */
+  public synchronized void close(FileIo file) {
+    RefCountedFile<F> held = files.get(file.inode());
+    if (held == null || held.file != file || held.openers == 0) {
+      throw new IllegalStateException("inode " + file.inode().value() + " is not open");
+    }
+    held.openers--;
+    if (held.openers == 0) {
+      lastClosed.accept(held.file);
+    }
+    removeIfIdle(file.inode());
+  }
+
+  /** Removes the file if it is closed and no longer needs to be retained. */
+  public synchronized void removeIfIdle(InodeId inode) {
+    RefCountedFile<F> held = files.get(inode);
+    if (held != null && held.openers == 0 && !isKept.test(held.file)) {
+      files.remove(inode);
+    }
+  }
+
+  public synchronized List<F> all() {
+    return files.values().stream().map(held -> held.file).toList();
+  }
+
+  /**
+   * See {@link FileIoProvider#flushAll}. Flushes in parallel, because each file may wait for an
+   * unresponsive metaserver.
+   */
+  public List<String> flushAll() {
+    List<F> all = all();
+    if (all.isEmpty()) {
+      return List.of();
+    }
+    ExecutorService threads =
+        Executors.newFixedThreadPool(
+            Math.min(all.size(), FLUSH_THREADS), new DefaultThreadFactory("flush-all", true));
+    try {
+      List<CompletableFuture<Optional<String>>> flushes =
+          all.stream()
+              .map(file -> CompletableFuture.supplyAsync(() -> flush(file), threads))
+              .toList();
+      return flushes.stream().map(CompletableFuture::join).flatMap(Optional::stream).toList();
+    } finally {
+      threads.shutdown();
+    }
+  }
+
+  /** Flushes a file, and returns the error message if that fails. */
+  private static Optional<String> flush(FileIo file) {
+    try {
+      file.flush();
+      return Optional.empty();
+    } catch (IOException e) {
+      log.error("dirty data was lost in the final flush: {}", e.getMessage());
+      return Optional.of(String.valueOf(e.getMessage()));
+    }
+  }
+}

@@ -1,0 +1,25 @@
+package io.curvefs.client.file;
+
+import java.time.Duration;
+import java.util.Optional;
+
+/** Acknowledged writes that are not yet uploaded and committed. Thread-safe. */
+public interface UploadBacklog {
+  UploadBacklog NONE = new UploadBacklog() {};
+
+  /** Returns the size of the backlog; empty if this mount never has one. */
+  default Optional<WriteBackUsage> staged() {
+    return Optional.empty();
+  }
+
+  /**
+   * Signals that a caller is waiting for the backlog ({@link #staged}) to drain, so files that stay
+   * open must not delay it.
+   */
+  default void expedite() {}
+
+  /** Waits until nothing is {@link #staged}, and returns false on timeout. */
+  default boolean awaitUploaded(Duration timeout) throws InterruptedException {
+    return true;
+  }
+}

@@ -1,0 +1,439 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.client.file.WriteRetry;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The bucket as the place of one file's blocks. They are sent as objects, in any order, and brought
+ * to the metaserver once they are uploaded: in the order of freezing, because newer extents hide
+ * older ones, and one request at a time. What is committed is durable. A block whose upload or
+ * commit fails stays dirty and is retried by the next flush. A {@link CommitPolicy} decides what is
+ * committed when. Thread-safe; the file's lock is never held over a request.
+ */
+public final class BlockUploader implements BlockSink {
+  private static final Logger log = LoggerFactory.getLogger(BlockUploader.class);
+
+  /** This many uploaded blocks (one chunk) are committed without waiting for a flush. */
+  private static final int COMMIT_BLOCKS = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
+
+  private final ObjectIoContext store;
+  private final InodeId inode;
+  private final ChunkMap chunks;
+  private final WriteState state;
+  private final CommitPolicy policy;
+
+  /** The commit that got no response, which is retried before any other; null if there is none. */
+  @GuardedBy("state")
+  private @Nullable PendingCommit inDoubt;
+
+  private record PendingCommit(List<PendingBlock> blocks, CommitExtents.Builder request) {}
+
+  public BlockUploader(
+      ObjectIoContext store,
+      InodeId inode,
+      ChunkMap chunks,
+      WriteState state,
+      CommitPolicy policy) {
+    this.store = store;
+    this.inode = inode;
+    this.chunks = chunks;
+    this.state = state;
+    this.policy = policy;
+  }
+
+  // ---- uploading ----
+
+  @Override
+  public void enqueue(PendingBlock block) {
+    synchronized (state) {
+      state.pending.add(block);
+      state.generation++;
+    }
+  }
+
+  @Override
+  public void send(PendingBlock block) {
+    List<ByteBuffer> content;
+    synchronized (state) {
+      DirtyBlock window = block.requireWindow();
+      content = window.content();
+      store.buffer().sending(window.pages().size());
+    }
+    upload(block, content);
+  }
+
+  private void upload(PendingBlock block, List<ByteBuffer> content) {
+    store.upload(block.id, content).whenComplete((done, failure) -> uploaded(block, failure));
+  }
+
+  /** Retries the failed uploads with the same keys and data. */
+  private void retryUploads() {
+    Map<PendingBlock, List<ByteBuffer>> contents = new LinkedHashMap<>();
+    synchronized (state) {
+      for (PendingBlock block : state.pending.awaitingRetry()) {
+        block.awaitsRetry = false;
+        contents.put(block, block.requireWindow().content());
+      }
+    }
+    contents.forEach(this::upload);
+  }
+
+  /** Handles the end of an upload. Runs on an object store thread and must not block. */
+  private void uploaded(PendingBlock block, @Nullable Throwable failure) {
+
+    DirtyBlock window;
+    boolean commitDue;
+    synchronized (state) {
+      if (failure != null && state.pending.contains(block)) {
+        keepForRetry(block, failure);
+        return;
+      }
+      block.uploaded = failure == null;
+      block.failedAttempt = 0;
+      window = state.endUpload(block);
+      commitDue = isCommitDue();
+      state.generation++;
+      state.notifyAll();
+    }
+    cacheOrRelease(block, window, failure == null);
+    if (commitDue) {
+      scheduleCommit();
+    }
+  }
+
+  @GuardedBy("state")
+  private void keepForRetry(PendingBlock block, Throwable failure) {
+    if (!block.retried && !state.retry.isPaused()) {
+      log.warn(
+          "inode {}: an upload failed and is retried while the file is open: {}",
+          inode,
+          String.valueOf(failure.getMessage()));
+    }
+    store.buffer().failed(block.retried ? 0 : block.requireWindow().pages().size());
+    block.retried = true;
+    block.awaitsRetry = true;
+    state.retry.failed();
+    state.attemptFailed(block, failure);
+  }
+
+  /**
+   * Moves a block that densely fills its pages into the cache, and frees the pages of any other.
+   */
+  public void cacheOrRelease(PendingBlock block, DirtyBlock window, boolean good) {
+    List<BufferPage> pages = window.pages();
+    if (good && window.isDense()) {
+      PagedBytes content = PagedBytes.adopt(pages, block.id.length());
+      try {
+        store.cache().offer(block.id, content);
+      } finally {
+        content.release();
+        store.buffer().handOver(pages.size());
+      }
+    } else {
+      store.buffer().release(pages);
+    }
+  }
+
+  // ---- committing ----
+
+  /** Whether a commit may be sent now. */
+  @GuardedBy("state")
+  private boolean mayCommit() {
+    return !state.committing && !policy.isInDoubt();
+  }
+
+  public boolean isCommitDue() {
+    return isCommitDue(COMMIT_BLOCKS);
+  }
+
+  /**
+   * Returns whether a commit should start.
+   *
+   * @param blocksMin the number of uploaded blocks that justifies a commit while more are to come
+   */
+  public boolean isCommitDue(int blocksMin) {
+    synchronized (state) {
+      return mayCommit() && policy.isCommitDue(state.pending.uploadedPrefix() >= blocksMin);
+    }
+  }
+
+  /** Schedules a commit on a background thread. */
+  public void scheduleCommit() {
+    synchronized (state) {
+      if (state.commitQueued || state.retry.isPaused()) {
+        return; // queue it only once: all threads may be waiting for a metaserver
+      }
+      state.commitQueued = true;
+    }
+    store.background().execute(this::commitInBackground);
+  }
+
+  /**
+   * Schedules a commit if one is due. Uploads that completed while commits were blocked have not
+   * scheduled one.
+   */
+  @Override
+  public void scheduleCommitIfDue() {
+    if (isCommitDue()) {
+      scheduleCommit();
+    }
+  }
+
+  private void commitInBackground() {
+    boolean due;
+    synchronized (state) {
+      state.commitQueued = false;
+      due = isCommitDue(1); // more may have been written while this task was queued
+    }
+    try {
+      while (due && commitUploaded()) {
+        due = isCommitDue();
+      }
+    } catch (StatusException e) {
+      log.error("inode {}: cannot commit written data: {}", inode, e.getMessage());
+      scheduleCommitIfDue();
+    }
+  }
+
+  @Override
+  public void awaitDurable() throws IOException {
+    awaitCommitted();
+  }
+
+  @Override
+  public void awaitCommitted() throws IOException {
+    try {
+      commitAll();
+    } finally {
+      scheduleCommitIfDue(); // uploads that completed during these commits have not scheduled one
+    }
+  }
+
+  private void commitAll() throws StatusException {
+    long failuresBefore = state.failures();
+    long attemptsBefore = state.attemptsFailed();
+    long deadline = state.stallDeadline();
+    long last;
+    synchronized (state) {
+      last = state.pending.lastSequence();
+    }
+    retryUploads();
+    while (true) {
+      synchronized (state) {
+        state.requireNoFailureSince(failuresBefore);
+        if (!state.pending.hasUpTo(last)) {
+          return;
+        }
+        state.requireNoFailedAttemptSince(attemptsBefore, last);
+        if (!mayCommit() || state.pending.uploadedPrefix() == 0) {
+          deadline = stallDeadline(deadline);
+          state.awaitChange(deadline);
+          continue;
+        }
+      }
+      if (commitUploaded()) {
+        deadline = state.stallDeadline();
+      }
+    }
+  }
+
+  /**
+   * Returns the deadline for waiting. Uploads share a queue with those of all files, so while this
+   * file is queued, the timeout counts from the last completed upload of any file.
+   *
+   * @param before the previous deadline
+   */
+  public long stallDeadline(long before) {
+    synchronized (state) {
+      long later = before;
+      if (mayCommit()) {
+        later =
+            state.pending.isHeadUploading()
+                ? store.buffer().stallDeadline()
+                : policy.stallDeadline(before);
+      }
+      return later - before > 0 ? later : before;
+    }
+  }
+
+  /**
+   * Commits the uploaded blocks at the head of the queue in one request.
+   *
+   * @return whether there were any and they were committed
+   */
+  private boolean commitUploaded() throws StatusException {
+    awaitSession();
+    List<PendingBlock> blocks;
+    CommitExtents.Builder commit;
+    SetAttributes attributes;
+    synchronized (state) {
+      PendingCommit next = mayCommit() ? nextCommit() : null;
+      if (next == null) {
+        return false;
+      }
+      state.committing = true;
+      blocks = next.blocks;
+      commit = next.request;
+      attributes = state.attributes.get();
+    }
+
+    Attributes after = null;
+    StatusException refused = null;
+    try {
+      after = store.namespace().commit(commit, attributes);
+    } catch (StatusException e) {
+      refused = e;
+    } finally {
+      synchronized (state) {
+        state.committing = false;
+        if (after != null) {
+          state.attributes.committed(attributes);
+          chunks.committed(after, commit.getChunksList());
+          if (commit.getRepeated()) {
+            chunks.invalidate(); // newer extents may hide those of the first attempt
+          }
+          state.pending.removeAll(blocks);
+          policy.committedUpTo(blocks.get(blocks.size() - 1));
+          state.onBlocksRemoved();
+        } else if (blocks.get(0).isWriteThrough()) {
+          commitFailed(new PendingCommit(blocks, commit), refused);
+        } else {
+          policy.notCommitted(refused);
+        }
+        state.notifyAll();
+      }
+    }
+    if (refused != null) {
+      policy.onCommitRejected(blocks, refused);
+      return false;
+    }
+    policy.onCommitted(blocks);
+    return true;
+  }
+
+  /**
+   * Waits for a session first, so that a commit that cannot be sent without one does not end up in
+   * doubt.
+   */
+  private void awaitSession() throws StatusException {
+    synchronized (state) {
+      PendingBlock first = state.pending.queue.peekFirst();
+      if (first == null || !first.isWriteThrough()) {
+        return; // the metaserver can always determine whether a journaled block is committed
+      }
+    }
+    try {
+      store.namespace().meta().session();
+    } catch (StatusException e) {
+      synchronized (state) {
+        state.retry.failed();
+      }
+      throw e;
+    }
+  }
+
+  /** Returns the next commit to send; null if there is nothing to commit. */
+  @GuardedBy("state")
+  private @Nullable PendingCommit nextCommit() {
+    PendingCommit again = inDoubt;
+    inDoubt = null;
+    if (again != null && state.pending.contains(again.blocks.get(0))) {
+      again.request.setRepeated(true); // applied at most once, and never over newer data
+      return again;
+    }
+    List<PendingBlock> blocks = state.pending.committable(policy.blocksMax());
+    if (blocks.isEmpty()) {
+      return null;
+    }
+    blocks.forEach(block -> block.sent = true);
+    CommitExtents.Builder request =
+        PendingBlocks.commit(inode, blocks)
+            .setChanged(state.changed); // applications have seen this ctime, and it must not change
+    policy.prepare(blocks, request);
+    chunks.passBornTo(request::setBorn);
+    return new PendingCommit(blocks, request);
+  }
+
+  /**
+   * Handles a failed commit.
+   *
+   * @param refused null if it failed because of a bug
+   */
+  @GuardedBy("state")
+  private void commitFailed(PendingCommit commit, @Nullable StatusException refused) {
+    if (!state.pending.contains(commit.blocks.get(0))) {
+      return; // dropped concurrently
+    }
+    if (refused == null || WriteRetry.isPermanent(refused)) {
+      log.error(
+          "inode {}: a commit failed; uncommitted data is lost: {}",
+          inode,
+          refused == null ? "internal error" : refused.getMessage());
+      state.dropUndurable();
+    } else {
+      inDoubt = commit;
+      state.retry.failed();
+      state.attemptFailed(commit.blocks.get(0), refused);
+    }
+  }
+
+  // ---- other changes, ordered with the writes ----
+
+  @Override
+  public WriteState.@Nullable UncommittedChanges uncommitted() {
+    return state.uncommitted();
+  }
+
+  @Override
+  public boolean attachToCommit(SetAttributes.Builder set) {
+    chunks.passBornTo(set::setBorn);
+    synchronized (state) {
+      PendingBlock last = policy.defersCommits() ? null : state.pending.lastUnsent();
+      if (state.committing || (state.active.isEmpty() && last == null)) {
+        return false;
+      }
+      state.changed = store.clock().now();
+      state.mtime = set.hasMtime() ? set.getMtime() : state.mtime;
+      if (state.active.isEmpty() && last != null) {
+        last.mtime = state.mtime;
+      }
+      state.attributes.add(set.build());
+      return true;
+    }
+  }
+
+  @Override
+  public void abandon() {
+    synchronized (state) {
+      if (state.hasUndurable()) {
+        log.error("inode {}: the last writes could not be uploaded and are lost", inode);
+        state.dropUndurable();
+      }
+    }
+  }
+
+  @Override
+  public void onFileDeleted() {
+    log.debug("inode {} was removed; discarding the data written to it", inode);
+    synchronized (state) {
+      state.dropUndurable();
+      state.onBlocksRemoved();
+    }
+  }
+}

@@ -1,0 +1,131 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.slice.ChunkLayout;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The dirty data in one aligned 4 MiB range of a file: the pages that were written to, and the
+ * written byte ranges. Not thread-safe.
+ */
+public final class DirtyBlock {
+  static final int BYTES = ChunkLayout.BLOCK_BYTES;
+
+  /** The maximum number of ranges. Each becomes an extent of at most 30 bytes in a commit. */
+  private static final int RANGES_MAX = 65_536;
+
+  private final @Nullable BufferPage[] pages = new BufferPage[BYTES / PagePool.PAGE_BYTES];
+  private final DirtyRanges dirty = new DirtyRanges();
+
+  /** Returns the number of pages that a write of this range may need. */
+  static int pagesTouched(int from, int length) {
+    return (from + length - 1) / PagePool.PAGE_BYTES - from / PagePool.PAGE_BYTES + 1;
+  }
+
+  /**
+   * Copies data into the block.
+   *
+   * @param from the offset within the block
+   * @param spare supplies missing pages; must hold at least as many as the range touches
+   */
+  void put(int from, ByteBuffer src, int length, Deque<BufferPage> spare) {
+    int done = 0;
+    while (done < length) {
+      int at = from + done;
+      int index = at / PagePool.PAGE_BYTES;
+      int start = at % PagePool.PAGE_BYTES;
+      int count = Math.min(PagePool.PAGE_BYTES - start, length - done);
+      BufferPage page = pages[index];
+      if (page == null) {
+        page = spare.pop();
+        pages[index] = page;
+      }
+      page.buffer().put(start, src, src.position(), count);
+      src.position(src.position() + count);
+      done += count;
+    }
+    dirty.add(from, from + length);
+  }
+
+  /** Returns the written parts of a range. */
+  List<DirtyRanges.DirtyRange> written(int from, int to) {
+    return dirty.within(from, to);
+  }
+
+  /** Copies the written parts of a range over the destination. */
+  void overlay(int from, int to, ByteBuffer dst, int dstFrom) {
+    for (DirtyRanges.DirtyRange part : dirty.within(from, to)) {
+      int at = dstFrom + part.from() - from;
+      for (ByteBuffer piece : pieces(part)) {
+        dst.put(at, piece, piece.position(), piece.remaining());
+        at += piece.remaining();
+      }
+    }
+  }
+
+  private List<ByteBuffer> pieces(DirtyRanges.DirtyRange range) {
+    List<ByteBuffer> pieces = new ArrayList<>();
+    int at = range.from();
+    while (at < range.to()) {
+      BufferPage page = pages[at / PagePool.PAGE_BYTES];
+      int start = at % PagePool.PAGE_BYTES;
+      int count = Math.min(PagePool.PAGE_BYTES - start, range.to() - at);
+      if (page == null) {
+        throw new IllegalStateException("a written range has no page");
+      }
+      pieces.add(page.buffer().position(start).limit(start + count).slice());
+      at += count;
+    }
+    return pieces;
+  }
+
+  /**
+   * Returns whether the block should be uploaded: it is full, or has enough ranges to fill a
+   * commit.
+   */
+  boolean isReady() {
+    return isFull() || dirty.count() >= RANGES_MAX;
+  }
+
+  boolean isFull() {
+    return dirty.bytes() == BYTES;
+  }
+
+  int dirtyBytes() {
+    return dirty.bytes();
+  }
+
+  List<DirtyRanges.DirtyRange> ranges() {
+    return dirty.all();
+  }
+
+  /** Returns views of all written data in the pages, in order. */
+  public List<ByteBuffer> content() {
+    List<ByteBuffer> content = new ArrayList<>();
+    dirty.all().forEach(range -> content.addAll(pieces(range)));
+    return content;
+  }
+
+  /** Returns the allocated pages, in order. */
+  public List<BufferPage> pages() {
+    List<BufferPage> held = new ArrayList<>();
+    for (BufferPage page : pages) {
+      if (page != null) {
+        held.add(page);
+      }
+    }
+    return held;
+  }
+
+  /** Returns whether the written data is contiguous from offset 0. */
+  boolean isDense() {
+    List<DirtyRanges.DirtyRange> all = dirty.all();
+    return all.size() == 1 && all.get(0).from() == 0;
+  }
+}

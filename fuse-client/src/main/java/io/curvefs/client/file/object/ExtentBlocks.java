@@ -1,0 +1,66 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.BiConsumer;
+
+/** Maps extents to the blocks that hold their data. */
+final class ExtentBlocks {
+  private ExtentBlocks() {}
+
+  /** Returns the block that contains the given offset of the extent's slice. */
+  static BlockId at(Extent extent, int sliceOffset) {
+    int index = sliceOffset / ChunkLayout.BLOCK_BYTES;
+    return new BlockId(
+        extent.getSlice(), index, ChunkLayout.blockLength(extent.getSliceLength(), index));
+  }
+
+  /** Returns the file range that a block of an extent would cover if no newer extent hid it. */
+  static FileRange rangeOf(long chunkStart, Extent piece, BlockId id) {
+    long sliceStart = chunkStart + piece.getChunkOffset() - piece.getSliceOffset();
+    return new FileRange(
+        Math.max(0, sliceStart + (long) id.index() * ChunkLayout.BLOCK_BYTES), id.length());
+  }
+
+  /** Visits the visible blocks in a range of a chunk in order, each with its extent. */
+  static void within(List<Extent> extents, int from, int to, BiConsumer<Extent, BlockId> each) {
+    for (Extent piece : ExtentOverlay.of(extents).extentsIn(from, to)) {
+      int sliceEnd = piece.getSliceOffset() + piece.getLength();
+      int next = piece.getSliceOffset();
+      while (next < sliceEnd) {
+        each.accept(piece, at(piece, next));
+        next = (next / ChunkLayout.BLOCK_BYTES + 1) * ChunkLayout.BLOCK_BYTES;
+      }
+    }
+  }
+
+  /**
+   * Returns a chunk's blocks in order if it consists only of whole blocks; empty if it has holes or
+   * partial overwrites.
+   *
+   * @param length the bytes of the file in this chunk, at least 1
+   */
+  static List<BlockId> wholeOnly(List<Extent> extents, int length) {
+    List<BlockId> blocks = new ArrayList<>();
+    int at = 0;
+    for (Extent piece : ExtentOverlay.of(extents).extentsIn(0, length)) {
+      int sliceEnd = piece.getSliceOffset() + piece.getLength();
+      boolean beginsAndEndsWithBlocks =
+          piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES == 0
+              && (sliceEnd % ChunkLayout.BLOCK_BYTES == 0 || sliceEnd == piece.getSliceLength());
+      if (piece.getChunkOffset() != at || !beginsAndEndsWithBlocks) {
+        return List.of();
+      }
+      for (int next = piece.getSliceOffset(); next < sliceEnd; next += ChunkLayout.BLOCK_BYTES) {
+        blocks.add(at(piece, next));
+      }
+      at += piece.getLength();
+    }
+    return at == length ? blocks : List.of();
+  }
+}

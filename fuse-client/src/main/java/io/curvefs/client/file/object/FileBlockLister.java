@@ -1,0 +1,127 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.WholeFileId;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+
+/**
+ * Lists the blocks of committed files, for callers that transfer whole files. The files are not
+ * held open, so the blocks may be deleted before they are fetched. Thread-safe.
+ */
+public final class FileBlockLister {
+  /** The chunks per file in the first response, which covers files of up to 256 MiB. */
+  private static final int FIRST_CHUNKS = 4;
+
+  /** The chunks of a large file fetched per request (4 GiB). */
+  private static final int CHUNKS_PER_REQUEST = 64;
+
+  private final NamespaceClient namespace;
+
+  public FileBlockLister(NamespaceClient namespace) {
+    this.namespace = namespace;
+  }
+
+  /** Selects the chunks to list. */
+  @FunctionalInterface
+  public interface ChunkFilter {
+    boolean wants(InodeId inode, int chunk);
+  }
+
+  /**
+   * A consistent snapshot of the blocks in part of a file.
+   *
+   * @param length the file's length in bytes
+   * @param dataVersion the file's data version; parts of different versions must not be combined
+   * @param offset the file offset where this part starts
+   * @param blocks the distinct blocks needed to read these chunks
+   * @param plain whether the concatenated blocks are exactly the content of the part
+   * @param nextChunk the first chunk after this part
+   */
+  public record FilePart(
+      InodeId inode,
+      long length,
+      long dataVersion,
+      long offset,
+      List<BlockId> blocks,
+      boolean plain,
+      int nextChunk) {
+    public FilePart {
+      blocks = List.copyOf(blocks);
+    }
+
+    /** Returns the identity under which a disk cache stores the whole file. */
+    public WholeFileId file() {
+      return new WholeFileId(inode.value(), dataVersion, length);
+    }
+
+    /** Whether the file ends with this part. */
+    public boolean isLast() {
+      return nextChunk >= ChunkLayout.chunkCount(length);
+    }
+  }
+
+  /**
+   * Returns the first part of each file that still exists, usually with one request per Raft group.
+   */
+  public List<FilePart> firstParts(Collection<InodeId> inodes, ChunkFilter filter)
+      throws StatusException {
+    List<FilePart> parts = new ArrayList<>();
+    for (FileChunks file : namespace.files(inodes, FIRST_CHUNKS)) {
+      parts.add(part(file.getInode(), file.getChunksList(), 0, file.getChunksKnown(), filter));
+    }
+    return parts;
+  }
+
+  /**
+   * Returns the part that starts at a chunk.
+   *
+   * @throws StatusException ENOENT if the file no longer exists
+   */
+  public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws StatusException {
+    ReadReply reply = namespace.meta().chunks(inode, chunk, CHUNKS_PER_REQUEST);
+    int endChunk = chunk + CHUNKS_PER_REQUEST;
+    return part(reply.getInodes(0), reply.getChunksList(), chunk, endChunk, filter);
+  }
+
+  private static FilePart part(
+      Inode inode, List<IndexedChunk> chunks, int first, int endChunk, ChunkFilter filter) {
+    InodeId id = new InodeId(inode.getId());
+    long offset = (long) first * ChunkLayout.CHUNK_BYTES;
+    long at = offset;
+    List<BlockId> blocks = new ArrayList<>();
+    for (IndexedChunk chunk : chunks) {
+      if (filter.wants(id, chunk.getIndex())) {
+        List<Extent> extents = chunk.getChunk().getExtentsList();
+        long left = inode.getLength() - at;
+        List<BlockId> whole =
+            at == (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES && left > 0
+                ? ExtentBlocks.wholeOnly(extents, (int) Math.min(ChunkLayout.CHUNK_BYTES, left))
+                : List.of();
+        if (whole.isEmpty()) {
+          BlockSet.of(ExtentOverlay.of(extents).flattened())
+              .forEach((slice, block, length) -> blocks.add(new BlockId(slice, block, length)));
+        } else {
+          blocks.addAll(whole);
+          at += whole.stream().mapToLong(BlockId::length).sum();
+        }
+      }
+    }
+    boolean plain =
+        at > offset && at == Math.min(inode.getLength(), (long) endChunk * ChunkLayout.CHUNK_BYTES);
+    return new FilePart(
+        id, inode.getLength(), inode.getDataVersion(), offset, blocks, plain, endChunk);
+  }
+}

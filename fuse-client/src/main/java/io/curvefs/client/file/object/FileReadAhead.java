@@ -1,0 +1,110 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.client.file.ReadStream;
+import io.curvefs.slice.ChunkLayout;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The blocks that one open file holds in the cache's read-ahead buffer. Each file that is being
+ * streamed gets an equal share of the buffer. Thread-safe.
+ */
+final class FileReadAhead {
+  /** A file that has not been read for this long gives up its blocks and its share. */
+  private static final long IDLE_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  /** The block that a stream is reading, and one more because its window is not aligned. */
+  private static final long STREAM_BYTES = 2L * ChunkLayout.BLOCK_BYTES;
+
+  private final BlockCache cache;
+  private final AtomicInteger streamedFiles;
+
+  /** The held blocks, each with the file range that it covers. */
+  @GuardedBy("this")
+  private final Map<BlockId, FileRange> held = new HashMap<>();
+
+  @GuardedBy("this")
+  private boolean isStreamed;
+
+  @GuardedBy("this")
+  private long lastReadNanos;
+
+  @GuardedBy("this")
+  private @Nullable BlockId lastStall;
+
+  /** Blocks that were added since the last {@link #releaseUnneeded}. */
+  @GuardedBy("this")
+  private int added;
+
+  /**
+   * Creates the read-ahead state of a file.
+   *
+   * @param streamedFiles the mount-wide count of files that have a share
+   */
+  FileReadAhead(BlockCache cache, AtomicInteger streamedFiles) {
+    this.cache = cache;
+    this.streamedFiles = streamedFiles;
+  }
+
+  ReadAheadPlanner.ReadAheadLimits limits(ReadStream stream) {
+    long share = cache.readAheadCapacity() / Math.max(1, streamedFiles.get());
+    long window = Math.min(stream.readAheadBytesMax(), cache.usefulReadAheadBytes());
+    return new ReadAheadPlanner.ReadAheadLimits(
+        window, share, STREAM_BYTES, stream.readAheadBytesMax());
+  }
+
+  /** Holds a block that a stream is about to read or prefetch. */
+  synchronized void hold(BlockId id, FileRange range, ReadStream stream) {
+    lastReadNanos = System.nanoTime();
+    if (!isStreamed) {
+      isStreamed = true;
+      streamedFiles.incrementAndGet();
+    }
+    if (!held.containsKey(id) && ++added > held.size() / 8) {
+      releaseUnneeded(stream);
+    }
+    held.put(id, range);
+  }
+
+  @GuardedBy("this")
+  private void releaseUnneeded(ReadStream stream) {
+    added = 0;
+    for (BlockId id : stream.unneeded(held)) {
+      held.remove(id);
+      cache.release(id);
+    }
+  }
+
+  /** Whether this is the first wait for the block; concurrent requests all wait for the same. */
+  synchronized boolean isNewStall(BlockId id) {
+    boolean isNew = !id.equals(lastStall);
+    lastStall = id;
+    return isNew;
+  }
+
+  /** Renews the held blocks, or releases them if the file is idle. Must be called every second. */
+  synchronized void renew() {
+    if (isStreamed && System.nanoTime() - lastReadNanos > IDLE_NANOS) {
+      releaseAll();
+    } else if (isStreamed) {
+      cache.renew(held.keySet());
+    }
+  }
+
+  synchronized void releaseAll() {
+    held.keySet().forEach(cache::release);
+    held.clear();
+    if (isStreamed) {
+      isStreamed = false;
+      streamedFiles.decrementAndGet();
+    }
+  }
+}

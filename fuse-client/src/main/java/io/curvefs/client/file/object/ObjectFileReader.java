@@ -1,0 +1,263 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.client.file.ReadStream;
+import io.curvefs.error.StatusException;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads one file by overlaying three layers: committed extents, then blocks being uploaded, then
+ * dirty data. Thread-safe.
+ */
+final class ObjectFileReader {
+  /** Blocks up to this size are always fetched whole. */
+  private static final int SMALL_BLOCK_BYTES = 256 << 10;
+
+  /**
+   * A read refetches the extents and retries if an object is missing after a compaction or another
+   * mount's truncate.
+   */
+  private static final int ATTEMPTS = 4;
+
+  private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
+
+  private final ObjectIoContext store;
+  private final WriteState state;
+  private final ChunkMap chunks;
+  private final FileReadAhead readAhead;
+
+  /** One read, with the read-ahead advice from its stream. */
+  private record ReadContext(
+      ReadStream stream, long fileLength, ReadAheadPlanner.ReadAheadAdvice advice) {}
+
+  ObjectFileReader(
+      ObjectIoContext store, WriteState state, ChunkMap chunks, FileReadAhead readAhead) {
+    this.readAhead = readAhead;
+    this.store = store;
+    this.state = state;
+    this.chunks = chunks;
+  }
+
+  int read(ReadStream stream, long offset, ByteBuffer dst, long fileLength) throws IOException {
+    int length = (int) Math.min(dst.remaining(), Math.max(0, fileLength - offset));
+    if (length == 0) {
+      return 0;
+    }
+    ReadContext read =
+        new ReadContext(stream, fileLength, readAhead(stream, offset, length, fileLength));
+    int from = dst.position();
+    List<DirtyBlocks.DirtyDataCopy> dirty;
+    // copy before fetching the extents: dirty data may move into them concurrently
+    synchronized (state) {
+      dirty = state.active.copy(offset, length);
+    }
+    for (int attempt = 1; ; attempt++) {
+      try {
+        readExtents(read, offset, dst.duplicate().limit(from + length));
+        break;
+      } catch (ObjectStoreException e) {
+        if (e.kind() != ObjectStoreException.Kind.NOT_FOUND || attempt == ATTEMPTS) {
+          throw e;
+        }
+        chunks.invalidate();
+      }
+    }
+    for (DirtyBlocks.DirtyDataCopy part : dirty) {
+      dst.put(from + part.getOrCreate(), part.bytes(), 0, part.bytes().capacity());
+    }
+    synchronized (state) {
+      state.active.overlay(offset, dst, from, length);
+    }
+    dst.position(from + length);
+    return length;
+  }
+
+  /** See {@link io.curvefs.client.file.FileIo#borrow}. */
+  @Nullable PagedRange borrow(ReadStream stream, long offset, int length, long fileLength)
+      throws StatusException {
+    int from = ChunkLayout.chunkOffset(offset);
+    if (length > fileLength - offset
+        || length > ChunkLayout.CHUNK_BYTES - from
+        || state.uncommitted() != null) {
+      return null;
+    }
+    List<Extent> pieces =
+        ExtentOverlay.of(extents(ChunkLayout.chunkIndex(offset))).extentsIn(from, from + length);
+    if (pieces.size() != 1 || pieces.get(0).getLength() != length) {
+      return null;
+    }
+    Extent piece = pieces.get(0);
+    BlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
+    int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
+    PagedRange range =
+        within + length > id.length() ? null : store.cache().borrow(id, within, length);
+    if (range != null && readAhead(stream, offset, length, fileLength).sequential()) {
+      readAhead.hold(id, ExtentBlocks.rangeOf(offset - from, piece, id), stream);
+    }
+    return range;
+  }
+
+  /** Records a read and starts the prefetches that follow from it. */
+  private ReadAheadPlanner.ReadAheadAdvice readAhead(
+      ReadStream stream, long offset, int length, long fileLength) {
+    ReadAheadPlanner.ReadAheadAdvice advice =
+        stream.onRead(offset, length, fileLength, readAhead.limits(stream));
+    for (FileRange range : advice.ahead()) {
+      prefetch(stream, range, advice.isLongRun());
+    }
+    return advice;
+  }
+
+  private void readExtents(ReadContext read, long offset, ByteBuffer dst) throws IOException {
+    long at = offset;
+    while (dst.hasRemaining()) {
+      int chunk = ChunkLayout.chunkIndex(at);
+      int from = ChunkLayout.chunkOffset(at);
+      int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
+      int done = from;
+      for (Extent piece : ExtentOverlay.of(extents(chunk)).extentsIn(from, to)) {
+        zeros(dst, piece.getChunkOffset() - done);
+        readPiece(read, at - from, piece, dst);
+        done = piece.getChunkOffset() + piece.getLength();
+      }
+      zeros(dst, to - done);
+      at += to - from;
+    }
+  }
+
+  /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */
+  private List<Extent> extents(int chunk) throws StatusException {
+    while (true) {
+      long before;
+      List<Extent> sent;
+      synchronized (state) {
+        before = state.generation;
+        sent = state.pending.extents(chunk);
+      }
+      List<Extent> committed = chunks.extents(chunk);
+      synchronized (state) {
+        if (state.generation != before) {
+          continue; // a block has moved from pending to committed
+        }
+      }
+      if (sent.isEmpty()) {
+        return committed;
+      }
+      List<Extent> both = new ArrayList<>(committed);
+      both.addAll(sent);
+      return both;
+    }
+  }
+
+  /**
+   * Fills dst from a block that is being uploaded. Returns false if the block is not pending in
+   * memory.
+   */
+  private boolean readPending(BlockId id, int offset, ByteBuffer dst) {
+    synchronized (state) {
+      PendingBlock block = state.pending.find(id);
+      return block != null && block.read(offset, dst);
+    }
+  }
+
+  private static void zeros(ByteBuffer dst, int count) {
+    int left = count;
+    while (left > 0) {
+      int some = Math.min(left, ZEROS.capacity());
+      dst.put(ZEROS.duplicate().limit(some));
+      left -= some;
+    }
+  }
+
+  private void readPiece(ReadContext read, long chunkStart, Extent piece, ByteBuffer dst)
+      throws IOException {
+    int done = 0;
+    while (done < piece.getLength()) {
+      int at = piece.getSliceOffset() + done;
+      BlockId id = ExtentBlocks.at(piece, at);
+      int within = at % ChunkLayout.BLOCK_BYTES;
+      int count = Math.min(piece.getLength() - done, id.length() - within);
+      ByteBuffer part = dst.duplicate().limit(dst.position() + count);
+      if (!readPending(id, within, part)) {
+        if (id.length() <= SMALL_BLOCK_BYTES) {
+          readSmall(id, within, part);
+        } else if (read.advice.sequential() && shouldFetchWhole(id, read.advice.isLongRun())) {
+          readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);
+          readSequential(read, id, within, part);
+        } else {
+          store.cache().readRange(id, within, part);
+        }
+      }
+      dst.position(dst.position() + count);
+      done += count;
+    }
+  }
+
+  private void readSequential(ReadContext read, BlockId id, int within, ByteBuffer dst)
+      throws IOException {
+    if (read.advice.isLongRun() && !store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
+      for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
+        prefetch(read.stream, range, true);
+      }
+    }
+    store.cache().readSequential(id, within, dst);
+  }
+
+  private void readSmall(BlockId id, int within, ByteBuffer dst) throws IOException {
+    PagedBytes content = store.cache().read(id, dst.remaining());
+    try {
+      content.copyTo(within, dst, dst.remaining());
+    } finally {
+      content.release();
+    }
+  }
+
+  /**
+   * Returns whether to fetch the whole block. A block on a local disk is as cheap to read in
+   * ranges, and a short sequential run may be a single record.
+   */
+  private boolean shouldFetchWhole(BlockId id, boolean isSustained) {
+    return isSustained || !store.cache().isOnDisk(id);
+  }
+
+  /**
+   * Prefetches a range. Only committed blocks matter, since those being uploaded are already in
+   * memory.
+   */
+  private void prefetch(ReadStream stream, FileRange range, boolean isSustained) {
+    try {
+      long at = range.offset();
+      long end = range.offset() + range.length();
+      while (at < end) {
+        int from = ChunkLayout.chunkOffset(at);
+        int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (end - at));
+        long chunkStart = at - from;
+        ExtentBlocks.within(
+            extents(ChunkLayout.chunkIndex(at)),
+            from,
+            to,
+            (piece, id) -> {
+              if (shouldFetchWhole(id, isSustained)) {
+                readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), stream);
+                store.cache().prefetch(id);
+              }
+            });
+        at += to - from;
+      }
+    } catch (StatusException e) {
+      // The read itself will report the error.
+    }
+  }
+}

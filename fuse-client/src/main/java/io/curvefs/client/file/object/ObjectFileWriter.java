@@ -1,0 +1,253 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SliceId;
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Buffers one file's writes in {@link DirtyBlock}s and seals them into blocks, which a {@link
+ * BlockSink} makes durable. Thread-safe; the file's lock is never held during a request.
+ */
+final class ObjectFileWriter implements WriteBuffer.DirtyFile {
+  private static final Logger log = LoggerFactory.getLogger(ObjectFileWriter.class);
+
+  private final ObjectIoContext store;
+  private final InodeId inode;
+  private final WriteState state;
+  private final BlockSink sink;
+
+  ObjectFileWriter(ObjectIoContext store, InodeId inode, WriteState state, BlockSink sink) {
+    this.store = store;
+    this.inode = inode;
+    this.state = state;
+    this.sink = sink;
+  }
+
+  /**
+   * Buffers a write, blocking while the write buffer is full.
+   *
+   * <p>A write of up to one block's size is accepted entirely or not at all.
+   *
+   * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
+   */
+  void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    long at = offset;
+    while (src.hasRemaining()) {
+      int within = (int) (at % DirtyBlock.BYTES);
+      int length =
+          src.remaining() <= DirtyBlock.BYTES ? src.remaining() : DirtyBlock.BYTES - within;
+      Deque<BufferPage> pages = store.buffer().acquire(DirtyBlock.pagesTouched(within, length));
+      List<Long> due;
+      try {
+        due = put(at, src, length, pages, failuresSeen);
+      } finally {
+        store.buffer().release(pages);
+      }
+      sendBlocks(due);
+      at += length;
+    }
+  }
+
+  /**
+   * Copies the data into the dirty blocks, and returns the numbers of those to upload now, in
+   * order.
+   */
+  private List<Long> put(
+      long offset, ByteBuffer src, int length, Deque<BufferPage> pages, long failuresSeen)
+      throws StatusException {
+    synchronized (state) {
+      state.requireNoFailureSince(failuresSeen);
+      if (!state.hasUndurable()) {
+        state.firstWriteNanos = System.nanoTime(); // durable data does not count toward the age
+      }
+      List<Long> due = new ArrayList<>();
+      long end = offset + length;
+      for (long at = offset; at < end; ) {
+        long number = at / DirtyBlock.BYTES;
+        int within = (int) (at % DirtyBlock.BYTES);
+        int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
+        DirtyBlock window = state.active.getOrCreate(number);
+        window.put(within, src, count, pages);
+        if (window.isReady()) {
+          due.addAll(state.active.leadingUpTo(number));
+        }
+        at += count;
+      }
+      state.writtenSinceFlush = true;
+      state.writtenEnd = Math.max(state.writtenEnd, end);
+      state.changed = store.clock().now();
+      state.mtime = state.changed;
+      store.buffer().written(this);
+      return due;
+    }
+  }
+
+  /**
+   * Uploads dirty blocks. The write has already been accepted, so those that cannot be sent now
+   * stay dirty.
+   */
+  private void sendBlocks(List<Long> numbers) {
+    try {
+      for (long number : numbers) {
+        sendBlock(number);
+      }
+    } catch (StatusException e) {
+      log.warn("inode {}: cannot upload dirty data yet: {}", inode, e.getMessage());
+    }
+  }
+
+  /** Seals and uploads a dirty block if it still exists, and returns the bytes sent. */
+  @CanIgnoreReturnValue
+  private int sendBlock(long number) throws StatusException {
+    SliceId fresh = store.sliceIds().next();
+    PendingBlock block;
+    synchronized (state) {
+      DirtyBlock window = state.active.find(number);
+      if (window == null) {
+        return 0;
+      }
+      block = seal(number, window, fresh);
+    }
+    sink.send(block);
+    return block.id.length();
+  }
+
+  @Override
+  public long send() throws StatusException {
+    List<Long> dirty;
+    synchronized (state) {
+      dirty = state.active.numbers();
+    }
+    long sent = 0;
+    for (long number : dirty) {
+      sent += sendBlock(number);
+    }
+    synchronized (state) {
+      if (state.active.isEmpty()) {
+        store.buffer().sent(this);
+      }
+    }
+    return sent;
+  }
+
+  /** Seals a dirty block and queues it to be committed after the earlier ones. */
+  @GuardedBy("state")
+  private PendingBlock seal(long number, DirtyBlock window, SliceId fresh) {
+    state.active.remove(number);
+    long windowStart = number * DirtyBlock.BYTES;
+    List<DirtyRanges.DirtyRange> ranges = window.ranges();
+    int length = window.dirtyBytes();
+    long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
+    WriteState.OpenSlice continued = window.isDense() ? sliceEndingAt(windowStart) : null;
+    SliceId slice = continued != null ? continued.id() : fresh;
+    int sliceOffset = continued != null ? continued.length() : 0;
+    int sliceLength = sliceOffset + length;
+    state.openSlice =
+        window.isFull() ? new WriteState.OpenSlice(slice, sliceLength, fileEnd) : null;
+
+    List<Extent> extents = new ArrayList<>();
+    int at = sliceOffset;
+    for (DirtyRanges.DirtyRange range : ranges) {
+      extents.add(
+          Extent.newBuilder()
+              .setChunkOffset(ChunkLayout.chunkOffset(windowStart) + range.from())
+              .setLength(range.length())
+              .setSlice(slice.value())
+              .setSliceOffset(at)
+              .setSliceLength(sliceLength)
+              .build());
+      at += range.length();
+    }
+    BlockId id = new BlockId(slice.value(), sliceOffset / ChunkLayout.BLOCK_BYTES, length);
+    PendingBlock block =
+        new PendingBlock(
+            id, ChunkLayout.chunkIndex(windowStart), extents, fileEnd, state.changed, window);
+    if (state.active.isEmpty()) { // an explicitly set mtime applies to all data written so far
+      block.mtime = state.mtime;
+    }
+    sink.enqueue(block);
+    return block;
+  }
+
+  /** Returns the slice that a block at this file offset would continue, within the same chunk. */
+  @GuardedBy("state")
+  private WriteState.@Nullable OpenSlice sliceEndingAt(long fileOffset) {
+    return state.openSlice != null
+            && state.openSlice.fileEnd() == fileOffset
+            && ChunkLayout.chunkOffset(fileOffset) != 0
+        ? state.openSlice
+        : null;
+  }
+
+  /** Called when no further flush will be requested. Data that is not durable is dropped. */
+  void abandon() {
+    synchronized (state) {
+      sink.abandon();
+      store.buffer().sent(this);
+    }
+  }
+
+  /** Uploads and commits data that has been dirty for too long or is due for a retry. */
+  void flushOlderThan(Duration age) {
+    synchronized (state) {
+      boolean young =
+          state.writtenEnd == 0 || System.nanoTime() - state.firstWriteNanos < age.toNanos();
+      boolean due = state.retry.isDue() || (!young && !state.retry.isPaused());
+      if (!state.hasUndurable() || !due || state.flushingOld) {
+        return;
+      }
+      state.flushingOld = true;
+    }
+    store.background().execute(this::flushOld);
+  }
+
+  private void flushOld() {
+    try {
+      send();
+      sink.awaitDurable();
+    } catch (IOException e) {
+      log.error("inode {}: {}", inode, e.getMessage());
+    } finally {
+      synchronized (state) {
+        state.flushingOld = false;
+      }
+    }
+  }
+
+  /** Returns once all earlier writes are durable. */
+  void flush() throws IOException {
+    boolean written;
+    synchronized (state) {
+      written = state.writtenSinceFlush;
+      state.writtenSinceFlush = false;
+    }
+    send();
+    sink.awaitDurable();
+    if (written) {
+      sink.throttle();
+    }
+  }
+
+  /** Returns once all earlier writes are in the object store and committed. */
+  void drain() throws IOException {
+    send();
+    sink.awaitCommitted();
+  }
+}

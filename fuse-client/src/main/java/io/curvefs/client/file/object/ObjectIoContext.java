@@ -1,0 +1,57 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.BlockId;
+import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.runtime.time.WallClock;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+
+/**
+ * The dependencies shared by all open object-backed files of a mount.
+ *
+ * @param background runs commits that no caller waits for
+ */
+public record ObjectIoContext(
+    NamespaceClient namespace,
+    ObjectStore objects,
+    BlockCache cache,
+    WriteBuffer buffer,
+    SliceIdGenerator sliceIds,
+    String fileSystemUuid,
+    WallClock clock,
+    Executor background,
+    WholeFileCacher wholeFiles) {
+  public String key(BlockId id) {
+    return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
+  }
+
+  /**
+   * Uploads a block and stores it in the shared cache at the same time. The future has the outcome
+   * of the upload, and completes when neither needs the content any more. A block is therefore in
+   * the shared cache before it is committed.
+   */
+  public CompletableFuture<Void> upload(BlockId id, List<ByteBuffer> content) {
+    List<ByteBuffer> views = content.stream().map(ByteBuffer::duplicate).toList();
+    CompletableFuture<Void> put = objects.put(key(id), content);
+    CompletableFuture<Void> both = new CompletableFuture<>();
+    cache
+        .share(id, views)
+        .thenRun(
+            () ->
+                put.whenComplete(
+                    (done, failure) -> {
+                      if (failure == null) {
+                        both.complete(null);
+                      } else {
+                        both.completeExceptionally(failure);
+                      }
+                    }));
+    return both;
+  }
+}

@@ -1,0 +1,121 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.Timestamp;
+import java.nio.ByteBuffer;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A sealed but uncommitted block, and the extents that will reference it. Guarded by its file's
+ * lock.
+ */
+public final class PendingBlock {
+  /** The protobuf tag and length that precede an extent. */
+  private static final int EXTENT_FRAME_BYTES = 2;
+
+  public final BlockId id;
+  public final int chunk;
+
+  /** The extents, in file order. */
+  public final List<Extent> extents;
+
+  /** The file offset where the block's data ends. */
+  public final long fileEnd;
+
+  /** The file's modification time once this block is committed. */
+  public Timestamp mtime;
+
+  /** When its data was last written. */
+  public final Timestamp changed;
+
+  /** The data; null once it is uploaded or durable elsewhere. */
+  public @Nullable DirtyBlock window;
+
+  /** Its sequence number in the upload order. A replacement block has the same number. */
+  public long sequence;
+
+  public boolean uploaded;
+
+  /**
+   * The value of {@link WriteState#attemptsFailed} after its last failure; 0 if it has not failed
+   * or has succeeded since.
+   */
+  public long failedAttempt;
+
+  /** An upload from memory has failed at least once. */
+  boolean retried;
+
+  /** No upload is in flight: the next flush starts one. */
+  boolean awaitsRetry;
+
+  /** Whether it was included in a commit that was sent, possibly by an earlier mount. */
+  public boolean sent;
+
+  /** The state that a stage in front of the bucket, such as the journal, keeps for a block. */
+  public interface StagingState {
+    boolean holdsBlock();
+  }
+
+  public StagingState staging = () -> false;
+
+  public PendingBlock(
+      BlockId id,
+      int chunk,
+      List<Extent> extents,
+      long fileEnd,
+      Timestamp changed,
+      @Nullable DirtyBlock window) {
+    this.id = id;
+    this.chunk = chunk;
+    this.extents = extents;
+    this.fileEnd = fileEnd;
+    this.mtime = changed;
+    this.changed = changed;
+    this.window = window;
+  }
+
+  /**
+   * Returns whether the block is uploaded directly from memory, and so is durable only once
+   * committed. Other blocks are held by a stage in front of the bucket.
+   */
+  public boolean isWriteThrough() {
+    return !staging.holdsBlock();
+  }
+
+  /** Returns the serialized size of its extents in a commit, including framing. */
+  long commitBytes() {
+    return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum();
+  }
+
+  /** Returns the data, which must still be in memory. */
+  public DirtyBlock requireWindow() {
+    if (window == null) {
+      throw new IllegalStateException("the data of block " + id + " was already released");
+    }
+    return window;
+  }
+
+  /** Fills dst from the block's data. Returns false if the data is no longer in memory. */
+  boolean read(int offset, ByteBuffer dst) {
+    DirtyBlock held = window;
+    if (held == null) {
+      return false;
+    }
+    int skip = offset;
+    for (ByteBuffer piece : held.content()) {
+      if (skip >= piece.remaining()) {
+        skip -= piece.remaining();
+        continue;
+      }
+      int count = Math.min(piece.remaining() - skip, dst.remaining());
+      dst.put(piece.slice(skip, count));
+      skip = 0;
+      if (!dst.hasRemaining()) {
+        return true;
+      }
+    }
+    throw new IllegalStateException("read beyond block " + id);
+  }
+}

@@ -1,0 +1,113 @@
+package io.curvefs.client.file.prefetch;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileType;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.util.List;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+
+/**
+ * Prefetches the next small files while a directory is read file by file in listing order: first
+ * their extents in one request, then their blocks. Best effort: prefetches that fail or overflow
+ * the queue are dropped. Thread-safe, and never blocks its callers.
+ */
+public final class SiblingReadAhead implements AutoCloseable {
+  private static final int THREADS = 2;
+  private static final int WAITING_MAX = 16;
+
+  private final NamespaceClient namespace;
+  private final Consumer<FileChunks> fetch;
+  private final ThreadPoolExecutor threads;
+
+  @GuardedBy("this")
+  private final SiblingReadPredictor order = new SiblingReadPredictor();
+
+  /**
+   * Creates the prefetcher.
+   *
+   * @param fetch loads a file's blocks into the cache in the background
+   */
+  public SiblingReadAhead(NamespaceClient namespace, Consumer<FileChunks> fetch) {
+    this.namespace = namespace;
+    this.fetch = fetch;
+    this.threads =
+        new ThreadPoolExecutor(
+            THREADS,
+            THREADS,
+            10,
+            TimeUnit.SECONDS,
+            new ArrayBlockingQueue<>(WAITING_MAX),
+            new DefaultThreadFactory("sibling-ahead", true));
+    threads.allowCoreThreadTimeOut(true);
+  }
+
+  /**
+   * Records that part of a directory was listed.
+   *
+   * @param first the position of its first entry in the listing, 0 or more
+   */
+  public void listed(InodeId directory, long first, List<DirectoryEntry> entries) {
+    if (first > Integer.MAX_VALUE) {
+      return;
+    }
+    long[] inodes =
+        entries.stream()
+            .map(DirectoryEntry::getDentry)
+            .mapToLong(entry -> entry.getType() == FileType.REGULAR ? entry.getChild() : 0)
+            .toArray();
+    synchronized (this) {
+      order.listed(directory.value(), (int) first, inodes);
+    }
+  }
+
+  /**
+   * Records the start of a read of a file. Not called for an open alone, because a reopened file
+   * may be entirely in the kernel's page cache.
+   */
+  public void onRead(InodeId inode) {
+    List<Long> next;
+    synchronized (this) {
+      next = order.onRead(inode.value(), this::knownLength);
+    }
+    if (next.isEmpty()) {
+      return;
+    }
+    try {
+      threads.execute(() -> fetch(next));
+    } catch (RejectedExecutionException e) {
+      // Busy or closed.
+    }
+  }
+
+  private long knownLength(long inode) {
+    Attributes attributes = namespace.lastCached(new InodeId(inode));
+    return attributes == null ? -1 : attributes.length();
+  }
+
+  private void fetch(List<Long> inodes) {
+    try {
+      for (FileChunks file : namespace.files(inodes.stream().map(InodeId::new).toList(), 1)) {
+        if (file.getInode().getLength() <= SiblingReadPredictor.SMALL_BYTES_MAX) {
+          fetch.accept(file);
+        }
+      }
+    } catch (StatusException e) {
+      // An open of these files reports the error.
+    }
+  }
+
+  @Override
+  public void close() {
+    threads.shutdownNow();
+  }
+}

@@ -1,0 +1,308 @@
+package io.curvefs.client.file.volume;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockExtent;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.space.VolumeLayout;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.LongPredicate;
+import java.util.function.LongSupplier;
+
+/**
+ * Caches the committed block map and length of one file, all at one data version, with the time
+ * each chunk was requested. Blocks freed after a request are quarantined, so a caller must finish
+ * using a mapping before the quarantine period has passed. Thread-safe.
+ */
+final class BlockMapCache {
+  private static final int CHUNKS_PER_REQUEST = 16;
+
+  /** Maximum consecutive fetches that concurrent changes may invalidate. */
+  private static final int FETCH_ATTEMPTS_MAX = 20;
+
+  /** Number of blocks in a chunk. */
+  static final int CHUNK_BLOCKS = ChunkLayout.CHUNK_BYTES / VolumeLayout.BLOCK_BYTES;
+
+  private final VolumeMetadataClient meta;
+  private final InodeId inode;
+  private final BlockMapTtl freshness;
+  private final LongSupplier nanoTime;
+
+  /** Negative if nothing is cached. */
+  @GuardedBy("this")
+  private long dataVersion = -1;
+
+  /** The file's length at that version. */
+  @GuardedBy("this")
+  private long length;
+
+  /**
+   * The file's length when this mount overwrote its entire last block, while that write is
+   * uncommitted; otherwise negative.
+   */
+  @GuardedBy("this")
+  private long lengthWrittenOver = -1;
+
+  @GuardedBy("this")
+  private final BlockRunMap runs = new BlockRunMap();
+
+  /** The time at which each cached chunk was requested, on the monotonic clock. */
+  @GuardedBy("this")
+  private final Map<Integer, Long> requestedAt = new HashMap<>();
+
+  /** The last time at which the cached version was known to be the latest. */
+  @GuardedBy("this")
+  private long confirmedAt;
+
+  /** Incremented by each {@link #invalidate}, so that responses to earlier requests are ignored. */
+  @GuardedBy("this")
+  private long invalidations;
+
+  @GuardedBy("this")
+  private long invalidatedAt;
+
+  BlockMapCache(
+      VolumeMetadataClient meta, InodeId inode, BlockMapTtl freshness, LongSupplier nanoTime) {
+    this.meta = meta;
+    this.inode = inode;
+    this.freshness = freshness;
+    this.nanoTime = nanoTime;
+    this.invalidatedAt = nanoTime.getAsLong();
+  }
+
+  /**
+   * A data version of the file and its length.
+   *
+   * @param length the file's length; bytes past it on the device are invalid
+   */
+  record FileVersion(long dataVersion, long length) {}
+
+  /**
+   * The volume locations of a range of file blocks.
+   *
+   * @param requestedAt the earliest request time of the mappings used
+   * @param validBytes the number of valid file bytes in the blocks; bytes past the end of the file
+   *     are stale, unless this mount has since written the last block
+   */
+  record BlockMapping(
+      List<BlockRun> runs, long requestedAt, FileVersion version, long validBytes) {}
+
+  /**
+   * Maps a whole range, including holes. Fetches mappings that are missing or too old for a read.
+   */
+  BlockMapping locate(long from, long to) throws StatusException {
+    return locate(from, to, freshness::isFresh);
+  }
+
+  /** Maps one block; the result may be a hole. */
+  BlockRun at(long block) throws StatusException {
+    return locate(block, block + 1).runs().get(0);
+  }
+
+  /** Like {@link #locate}, with mappings fresh enough to start a write now. */
+  BlockMapping locateToWrite(long from, long to) throws StatusException {
+    return locate(from, to, freshness::mayChange);
+  }
+
+  private BlockMapping locate(long from, long to, LongPredicate isFresh) throws StatusException {
+    for (int tries = 0; tries < FETCH_ATTEMPTS_MAX; tries++) {
+      int missing;
+      synchronized (this) {
+        missing = firstMissing(from, to, isFresh);
+        if (missing < 0) {
+          long oldest = Long.MAX_VALUE;
+          for (int chunk = chunkOf(from); chunk <= chunkOf(to - 1); chunk++) {
+            oldest = Math.min(oldest, Objects.requireNonNull(requestedAt.get(chunk)));
+          }
+          return new BlockMapping(
+              runs.within(from, to), oldest, new FileVersion(dataVersion, length), validBytes());
+        }
+      }
+      fetch(missing, Math.max(CHUNKS_PER_REQUEST, chunkOf(to - 1) - missing + 1));
+    }
+    throw contentionError();
+  }
+
+  @GuardedBy("this")
+  private long validBytes() {
+    long block = VolumeLayout.BLOCK_BYTES;
+    return length == lengthWrittenOver ? (length + block - 1) / block * block : length;
+  }
+
+  /**
+   * Records that this mount has overwritten the file's entire last block and not yet committed it.
+   */
+  synchronized void markLastBlockOverwritten(long ofLength) {
+    lengthWrittenOver = ofLength;
+  }
+
+  /** Resets the cache after this mount's uncommitted writes were lost. */
+  synchronized void onWritesLost() {
+    lengthWrittenOver = -1;
+    invalidate();
+  }
+
+  /**
+   * Returns the version of the cached mappings, regardless of age. Fetches one if nothing is
+   * cached.
+   */
+  FileVersion version() throws StatusException {
+    for (int tries = 0; tries < FETCH_ATTEMPTS_MAX; tries++) {
+      synchronized (this) {
+        if (!requestedAt.isEmpty()) {
+          return new FileVersion(dataVersion, length);
+        }
+      }
+      fetch(0, CHUNKS_PER_REQUEST);
+    }
+    throw contentionError();
+  }
+
+  /**
+   * Like {@link #version}, but refetches if the version was last confirmed more than {@code age}
+   * ago.
+   */
+  FileVersion versionWithin(Duration age) throws StatusException {
+    synchronized (this) {
+      if (nanoTime.getAsLong() - confirmedAt > age.toNanos()) {
+        invalidate();
+      }
+    }
+    return version();
+  }
+
+  private StatusException contentionError() {
+    return new StatusException(ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+  }
+
+  private static int chunkOf(long block) {
+    return (int) (block / CHUNK_BLOCKS);
+  }
+
+  @GuardedBy("this")
+  private int firstMissing(long from, long to, LongPredicate isFresh) {
+    for (int chunk = chunkOf(from); chunk <= chunkOf(to - 1); chunk++) {
+      Long at = requestedAt.get(chunk);
+      if (at == null || !isFresh.test(at)) {
+        return chunk;
+      }
+    }
+    return -1;
+  }
+
+  private void fetch(int first, int count) throws StatusException {
+    long before;
+    synchronized (this) {
+      before = invalidations;
+    }
+    long at = nanoTime.getAsLong();
+    ReadReply reply = meta.chunks(inode, first, count);
+    if (reply.getInodesCount() == 0) {
+      throw new StatusException(ErrorCode.ESTALE);
+    }
+    synchronized (this) {
+      if (before == invalidations) {
+        Inode now = reply.getInodes(0);
+        FileVersion version = new FileVersion(now.getDataVersion(), now.getLength());
+        store(version, reply.getChunksList(), first, first + count, at);
+      }
+    }
+  }
+
+  /**
+   * Invalidates the cache if it is older than the given version, whichever mount changed the file.
+   */
+  synchronized void invalidateIfOlderThan(long version) {
+    if (version > dataVersion) {
+      invalidate();
+    }
+  }
+
+  /** Invalidates the cache if this mount has seen attributes with a newer data version. */
+  void invalidateIfOutdated() {
+    Attributes last = meta.lastSeen(inode);
+    if (last != null) {
+      invalidateIfOlderThan(last.dataVersion());
+    }
+  }
+
+  /**
+   * Caches the chunks returned by an open.
+   *
+   * @param at the time of the request, or earlier
+   */
+  synchronized void opened(Attributes attributes, FileChunks chunks, long at) {
+    if (at - invalidatedAt >= 0 || dataVersion < 0) {
+      FileVersion version = new FileVersion(attributes.dataVersion(), attributes.length());
+      store(version, chunks.getChunksList(), 0, chunks.getChunksKnown(), at);
+    }
+  }
+
+  @GuardedBy("this")
+  private void store(
+      FileVersion version, List<IndexedChunk> chunks, int first, int endChunk, long at) {
+    if (version.dataVersion < dataVersion) {
+      return; // outdated response
+    }
+    if (version.dataVersion > dataVersion) {
+      invalidate();
+      dataVersion = version.dataVersion;
+    }
+    length = version.length;
+    confirmedAt = at;
+    runs.remove((long) first * CHUNK_BLOCKS, (long) endChunk * CHUNK_BLOCKS);
+    for (int index = first; index < endChunk; index++) {
+      requestedAt.put(index, at);
+    }
+    for (IndexedChunk chunk : chunks) {
+      for (BlockExtent extent : chunk.getChunk().getBlocksList()) {
+        runs.put(
+            new BlockRun(
+                (long) chunk.getIndex() * CHUNK_BLOCKS + extent.getChunkBlock(),
+                extent.getCount(),
+                extent.getAddress()));
+      }
+    }
+  }
+
+  /** Applies this mount's successful commit. The cache stays valid if that was the only change. */
+  synchronized void committed(Attributes after, List<BlockRun> added) {
+    lengthWrittenOver = -1;
+    if (after.dataVersion() == dataVersion + 1) {
+      dataVersion = after.dataVersion();
+      length = after.length();
+      confirmedAt = nanoTime.getAsLong();
+      for (BlockRun run : added) {
+        for (int chunk = chunkOf(run.fileBlock()); chunk <= chunkOf(run.end() - 1); chunk++) {
+          if (requestedAt.containsKey(chunk)) {
+            long begin = Math.max(run.fileBlock(), (long) chunk * CHUNK_BLOCKS);
+            runs.put(run.part(begin, Math.min(run.end(), (chunk + 1L) * CHUNK_BLOCKS)));
+          }
+        }
+      }
+    } else if (after.dataVersion() > dataVersion) {
+      invalidate();
+      dataVersion = after.dataVersion();
+      length = after.length();
+    }
+  }
+
+  /** Invalidates all cached mappings. */
+  synchronized void invalidate() {
+    invalidations++;
+    invalidatedAt = nanoTime.getAsLong();
+    runs.clear();
+    requestedAt.clear();
+  }
+}

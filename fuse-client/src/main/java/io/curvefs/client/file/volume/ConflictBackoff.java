@@ -1,0 +1,50 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import java.util.concurrent.ThreadLocalRandom;
+
+/**
+ * Randomized backoff for a file change that is conditional on a data version. When several mounts
+ * change the file concurrently, one succeeds and the others retry after random pauses, so that even
+ * hundreds of mounts make progress. One instance per change. Not thread-safe.
+ */
+final class ConflictBackoff {
+  /** Amounts to about ten seconds of pauses. */
+  private static final int TRIES_MAX = 400;
+
+  private static final int PAUSE_MILLIS_MAX = 50;
+
+  private final InodeId inode;
+  private int conflicts;
+
+  ConflictBackoff(InodeId inode) {
+    this.inode = inode;
+  }
+
+  /**
+   * Pauses before the next attempt after a version conflict.
+   *
+   * @throws StatusException BUSY after too many conflicts; EINTR if interrupted
+   */
+  void onConflict() throws StatusException {
+    if (++conflicts == TRIES_MAX) {
+      throw new StatusException(ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+    }
+    try {
+      Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(conflicts, PAUSE_MILLIS_MAX)));
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new StatusException(ErrorCode.EINTR);
+    }
+  }
+
+  /** Pauses after an attempt that failed with CHANGED, and rethrows any other error. */
+  void onConflict(StatusException refused) throws StatusException {
+    if (refused.errorCode() != ErrorCode.CHANGED) {
+      throw refused;
+    }
+    onConflict();
+  }
+}

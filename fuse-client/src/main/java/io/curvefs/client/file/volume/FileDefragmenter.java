@@ -1,0 +1,212 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CommitBlocks;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.function.LongConsumer;
+
+/**
+ * Defragments the chunks of one file: reserves blocks, copies the data, flushes, and commits
+ * conditionally on the version that was copied. After a crash, either the move is complete or the
+ * reserved blocks are released when the session ends.
+ *
+ * <p>A concurrent writer to the old blocks also commits conditionally on the version that it
+ * overwrote, so one of the two commits fails with CHANGED. Bytes past the end of the file are
+ * written as zeros and never copied: another mount may be zeroing them in place, which does not
+ * change the version. Not thread-safe.
+ */
+public final class FileDefragmenter {
+  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+  private static final int PIECE_BLOCKS = BounceBuffer.BYTES_MAX / BLOCK;
+
+  /** Maximum attempts to move a chunk that other mounts keep changing. */
+  private static final int TRIES_MAX = 3;
+
+  private final VolumeDefragmenter mover;
+  private final InodeId inode;
+  private final BlockMapCache committed;
+  private final VolumeReader reader;
+
+  /** The outcome of moving a chunk. */
+  public enum ChunkMoveResult {
+    DONE,
+    /** The chunk was already contiguous. */
+    WHOLE,
+    /** A client may have the file open. */
+    OPEN,
+    /** Other mounts kept changing the file. */
+    CHANGED,
+    /** Free space is too fragmented for an improvement. */
+    NO_ROOM,
+    /** Like NO_ROOM, but quarantined or reserved blocks may be freed soon. */
+    ROOM_RESTS,
+    /** The file was removed. */
+    GONE
+  }
+
+  FileDefragmenter(VolumeDefragmenter mover, InodeId inode) {
+    this.mover = mover;
+    this.inode = inode;
+    this.committed = new BlockMapCache(mover.meta, inode, mover.freshness, mover.nanoTime);
+    this.reader = new VolumeReader(mover.devices, mover.freshness, committed);
+  }
+
+  /**
+   * Moves a fragmented chunk, preferably to directly after the preceding chunk.
+   *
+   * @param copied receives the number of bytes as they are copied, including those of failed
+   *     attempts
+   * @throws IOException if the chunk was not moved because a device failed or the session is lost
+   */
+  public ChunkMoveResult move(int chunk, LongConsumer copied)
+      throws IOException, InterruptedException {
+    mover.releaseExpired();
+    for (int tries = 1; ; tries++) {
+      try {
+        return moveOnce(chunk, copied);
+      } catch (StatusException e) {
+        ChunkMoveResult refused = resultOf(e);
+        if (refused != ChunkMoveResult.CHANGED || tries == TRIES_MAX) {
+          return refused;
+        }
+        committed.invalidate();
+      }
+    }
+  }
+
+  private static ChunkMoveResult resultOf(StatusException refusal) throws StatusException {
+    return switch (refusal.errorCode()) {
+      case EBUSY -> ChunkMoveResult.OPEN;
+      case CHANGED -> ChunkMoveResult.CHANGED;
+      case ENOSPC, SPACE_HELD_OPEN -> ChunkMoveResult.NO_ROOM;
+      case SPACE_RESTS -> ChunkMoveResult.ROOM_RESTS;
+      case ENOENT, ESTALE -> ChunkMoveResult.GONE;
+      default -> throw refusal;
+    };
+  }
+
+  private ChunkMoveResult moveOnce(int chunk, LongConsumer copied)
+      throws IOException, InterruptedException {
+    long begin = (long) chunk * BlockMapCache.CHUNK_BLOCKS;
+    long end = begin + BlockMapCache.CHUNK_BLOCKS;
+    BlockMapCache.BlockMapping located = committed.locate(Math.max(0, begin - 1), end);
+    BlockRunMap runs = BlockRunMap.of(located.runs());
+    List<BlockRun> now = runs.within(begin, end).stream().filter(run -> !run.isHole()).toList();
+    FragmentCounter pieces = new FragmentCounter();
+    now.forEach(run -> pieces.add(run.address(), run.count()));
+    if (pieces.count() <= 1) {
+      return ChunkMoveResult.WHOLE;
+    }
+    long afterAddress = chunk == 0 ? BlockRun.HOLE : runs.at(begin - 1).address();
+    VolumeMetadataClient.BlockGrant granted =
+        reserve((int) pieces.blocks(), (int) pieces.count(), afterAddress);
+    boolean done = false;
+    try {
+      List<BlockRun> moved = mapOnto(now, granted.ranges());
+      copy(moved, located.version(), granted.session(), copied);
+      CommitBlocks.Builder commit =
+          CommitBlocks.newBuilder()
+              .setInode(inode.value())
+              .setBasedOn(located.version().dataVersion())
+              .setMoved(true);
+      BlockCommit.byChunk(moved).forEach(commit::addChunks);
+      Attributes after = mover.meta.commit(commit, granted.session());
+      done = true;
+      committed.committed(after, moved);
+      return ChunkMoveResult.DONE;
+    } finally {
+      if (!done) {
+        mover.abandon(inode, granted);
+      }
+    }
+  }
+
+  /**
+   * Reserves one contiguous range or, failing that, at most half as many ranges as the chunk has
+   * now.
+   */
+  private VolumeMetadataClient.BlockGrant reserve(int blocks, int pieces, long afterAddress)
+      throws StatusException {
+    try {
+      return mover.meta.reserveToMove(inode, blocks, 1, afterAddress);
+    } catch (StatusException e) {
+      if (!ReservedBlockPool.isOutOfSpace(e.errorCode()) || pieces / 2 < 2) {
+        throw e;
+      }
+      return mover.meta.reserveToMove(inode, blocks, pieces / 2, afterAddress);
+    }
+  }
+
+  /** Maps the same file blocks onto the given volume ranges. */
+  private static List<BlockRun> mapOnto(List<BlockRun> runs, List<BlockRange> ranges)
+      throws StatusException {
+    BlockRunMap out = new BlockRunMap();
+    int range = 0;
+    int used = 0;
+    for (BlockRun run : runs) {
+      for (long at = run.fileBlock(); at < run.end(); ) {
+        if (range == ranges.size()) {
+          // from a metaserver that does not support moves
+          throw new StatusException(ErrorCode.ENOSPC);
+        }
+        BlockRange on = ranges.get(range);
+        int count = (int) Math.min(run.end() - at, on.count() - used);
+        out.put(new BlockRun(at, count, on.address() + used));
+        at += count;
+        used += count;
+        if (used == on.count()) {
+          range++;
+          used = 0;
+        }
+      }
+    }
+    return out.all();
+  }
+
+  /**
+   * Copies the data and flushes. On return no write is in flight, except one that timed out at a
+   * device.
+   */
+  private void copy(
+      List<BlockRun> target, BlockMapCache.FileVersion of, SessionId session, LongConsumer copied)
+      throws IOException, InterruptedException {
+    VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
+    TransferWindow transfers = new TransferWindow(mover.transfers);
+    try {
+      for (BlockRun run : target) {
+        for (long at = run.fileBlock(); at < run.end(); at += PIECE_BLOCKS) {
+          BlockRun piece = run.part(at, Math.min(run.end(), at + PIECE_BLOCKS));
+          unflushed.add(mover.devices, piece.range());
+          transfers.submit(() -> copy(piece, of, session));
+          mover.bandwidth.throttle(piece.range().bytes());
+          copied.accept(piece.range().bytes());
+        }
+      }
+    } finally {
+      transfers.await();
+    }
+    mover.devices.flush(unflushed);
+  }
+
+  private void copy(BlockRun piece, BlockMapCache.FileVersion of, SessionId session)
+      throws IOException {
+    ByteBuffer content = ByteBuffer.allocate(piece.count() * BLOCK);
+    BlockMapCache.FileVersion read =
+        reader.readCommitted(
+            piece.fileBlock() * BLOCK, content.capacity(), new VolumeReader.BufferTarget(content));
+    if (!read.equals(of)) {
+      throw new StatusException(ErrorCode.CHANGED);
+    }
+    ByteBuffer written = BounceBuffer.of(content.capacity()).put(content).flip();
+    mover.meta.requireCurrent(session);
+    mover.devices.write(piece.range(), written);
+  }
+}

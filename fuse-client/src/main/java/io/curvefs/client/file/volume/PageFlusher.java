@@ -1,0 +1,445 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Writes dirty pages of one file to their blocks. Existing blocks are overwritten in place; holes
+ * get reserved blocks. A block is always written whole: its unwritten part is read first, and bytes
+ * past the end of the file are zeroed, so that neither another file's data nor stale data of this
+ * file is ever exposed. Ownership is verified before each write: by the session for a reserved
+ * block, and by a fresh block mapping for a committed one. Single use. Not thread-safe.
+ */
+final class PageFlusher {
+  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+  static final int PAGES_PER_WRITE = BounceBuffer.BYTES_MAX / DirtyPages.PAGE_BYTES;
+
+  /**
+   * Maximum refreshes of a mapping that expires while the unwritten parts of blocks are being read.
+   */
+  private static final int RENEWALS_MAX = 3;
+
+  private final VolumeIoContext store;
+  private final InodeId inode;
+  private final BlockMapCache committed;
+  private final ReservedBlockPool pool;
+
+  /** Uncommitted blocks of earlier write-outs. Guarded by the owning writer's ordering lock. */
+  private final BlockRunMap pending;
+
+  private final PartlyWrittenBlocks parts;
+
+  /** The session that reserved the pending blocks, or null if there are none. */
+  private final @Nullable SessionId owner;
+
+  private final DirtyPages pages;
+  private final VolumeDevices.UnflushedVolumes unflushed;
+  private final TransferWindow writes;
+
+  /** Blocks that this write-out added to the file. */
+  private final List<BlockRun> added = new ArrayList<>();
+
+  /** Committed blocks that were overwritten. */
+  private final List<BlockRun> overwritten = new ArrayList<>();
+
+  /** The overwritten blocks that were the file's partly filled last block. */
+  private final Set<Long> endBlocks = new HashSet<>();
+
+  /** Blocks taken from the pool, in the order of {@link #added}; some may not be written yet. */
+  private final List<ReservedBlockPool.ReservedRanges> taken = new ArrayList<>();
+
+  /** The address after which the next block should preferably be placed; 0 if unknown. */
+  private long lastAddress;
+
+  /** Number of blocks that are earmarked and not taken yet. */
+  private int earmarked;
+
+  /**
+   * Blocks that are taken and not used yet. All are taken at once, so that this data is contiguous
+   * however many other files are written concurrently.
+   */
+  private final Deque<BlockRange> ready = new ArrayDeque<>();
+
+  private int readyBlocks;
+
+  /** The most recent take, or null if there was none. All ready blocks belong to its session. */
+  private ReservedBlockPool.@Nullable ReservedRanges takenLast;
+
+  /**
+   * Creates a write-out.
+   *
+   * @param pool supplies new blocks
+   * @param parts tracks which new blocks are only partly written
+   * @param owner the session that reserved the pending blocks, or null if there are none
+   * @param unflushed records the volumes written to
+   */
+  PageFlusher(
+      VolumeIoContext store,
+      InodeId inode,
+      BlockMapCache committed,
+      ReservedBlockPool pool,
+      BlockRunMap pending,
+      PartlyWrittenBlocks parts,
+      @Nullable SessionId owner,
+      DirtyPages pages,
+      VolumeDevices.UnflushedVolumes unflushed) {
+    this.store = store;
+    this.inode = inode;
+    this.committed = committed;
+    this.pool = pool;
+    this.pending = pending;
+    this.parts = parts;
+    this.owner = owner;
+    this.pages = pages;
+    this.unflushed = unflushed;
+    this.writes = new TransferWindow(store.transfers());
+  }
+
+  List<BlockRun> added() {
+    return added;
+  }
+
+  List<BlockRun> overwritten() {
+    return overwritten;
+  }
+
+  List<ReservedBlockPool.ReservedRanges> taken() {
+    return taken;
+  }
+
+  /**
+   * A run of file blocks with its ownership and mapping state.
+   *
+   * @param valid the number of valid file bytes in the blocks
+   * @param version the file version that the mapping belongs to
+   */
+  private record MappedRun(
+      BlockRun run, BlockOwnership ownership, long valid, BlockMapCache.FileVersion version) {}
+
+  /**
+   * The proof that a block may be written.
+   *
+   * @param session the session that reserved the block, or null if it is committed
+   * @param requestedAt for a committed block, the time at which its mapping was requested
+   */
+  private record BlockOwnership(@Nullable SessionId session, long requestedAt) {
+    /** Waits while the session's lease is in doubt. */
+    void await(VolumeIoContext store) throws StatusException {
+      if (session != null) {
+        store.meta().awaitSessionResolved(session);
+      }
+    }
+
+    void check(VolumeIoContext store) throws StatusException {
+      if (session != null) {
+        store.meta().requireCurrent(session);
+      }
+    }
+
+    /** Whether the mapping is recent enough to start a write. */
+    boolean isFresh(VolumeIoContext store) {
+      return session != null || store.freshness().mayChange(requestedAt);
+    }
+  }
+
+  /**
+   * The parts of a run that remain to be written.
+   *
+   * @param version the file version from which the unwritten bytes were read into the pages, or
+   *     null if they do not depend on a version
+   */
+  private record WritableParts(
+      List<BlockRun> parts,
+      BlockOwnership ownership,
+      BlockMapCache.@Nullable FileVersion version) {}
+
+  /**
+   * Refreshes the mapping of committed blocks if it has expired, for example because the device
+   * delayed the write. Other mounts may have written to the blocks since, so their unwritten parts
+   * are read again. Blocks that no longer belong to the file are skipped; the commit detects that
+   * they were to be overwritten. May run on any thread.
+   */
+  private WritableParts refreshed(BlockRun run, WritableParts known) throws IOException {
+    WritableParts now = known;
+    for (int tries = 0; !now.ownership.isFresh(store); tries++) {
+      if (tries == RENEWALS_MAX) {
+        throw new StatusException(ErrorCode.BUSY, "the volume is too slow to be written to");
+      }
+      BlockMapCache.BlockMapping located = committed.locateToWrite(run.fileBlock(), run.end());
+      List<BlockRun> same =
+          located.runs().stream()
+              .filter(part -> part.equals(run.part(part.fileBlock(), part.end())))
+              .toList();
+      if (!located.version().equals(now.version)) {
+        for (BlockRun part : same) {
+          fillAgain(part, located.validBytes());
+        }
+      }
+      now =
+          new WritableParts(
+              same, new BlockOwnership(null, located.requestedAt()), located.version());
+    }
+    return now;
+  }
+
+  private void fillAgain(BlockRun run, long fileValid) throws IOException {
+    for (long block = run.fileBlock(); block < run.end(); block++) {
+      if (!pages.isWhole(block)) {
+        fill(block, run, fileValid);
+      }
+    }
+  }
+
+  /**
+   * Writes all pages. No write is in flight when this returns or throws.
+   *
+   * @param earmarkedBlocks the number of blocks earmarked for these and other pages
+   */
+  void run(int earmarkedBlocks) throws IOException {
+    earmarked = earmarkedBlocks;
+    boolean begun = false;
+    try {
+      for (List<Long> neighbours : pages.contiguousBatches(PAGES_PER_WRITE)) {
+        writePages(neighbours.get(0), neighbours.size());
+      }
+      begun = true;
+    } finally {
+      putBackReady();
+      awaitWrites(begun);
+    }
+  }
+
+  private void putBackReady() {
+    if (takenLast != null && readyBlocks > 0) {
+      pool.putBack(takenLast.part(List.copyOf(ready)));
+      earmarked += readyBlocks;
+      readyBlocks = 0;
+    }
+  }
+
+  /** Returns the number of earmarked blocks that were not taken. */
+  int earmarked() {
+    return earmarked;
+  }
+
+  /** Waits for all writes. If submitting them failed, that pending exception takes precedence. */
+  private void awaitWrites(boolean allBegun) throws IOException {
+    try {
+      writes.await();
+    } catch (IOException e) {
+      if (allBegun) {
+        throw e;
+      }
+    }
+  }
+
+  /** Saves the data written in place to the file's current or former last blocks. */
+  void saveTailWrites(TailBlockWrites ends) {
+    Set<Long> blocks = new HashSet<>(endBlocks);
+    blocks.addAll(ends.blocks());
+    for (long block : blocks) {
+      if (overwritten.stream().anyMatch(run -> run.fileBlock() <= block && block < run.end())) {
+        pages.saveTailWrites(ends, block);
+      }
+    }
+  }
+
+  private void writePages(long firstPage, int count) throws IOException {
+    long from = firstPage * DirtyPages.PAGE_BLOCKS;
+    long to = from + (long) count * DirtyPages.PAGE_BLOCKS;
+    long begin = -1;
+    for (long block = from; block <= to; block++) {
+      boolean dirty = block < to && pages.touches(block);
+      if (dirty && begin < 0) {
+        begin = block;
+      } else if (!dirty && begin >= 0) {
+        writeBlocks(begin, block);
+        begin = -1;
+      }
+    }
+  }
+
+  /** Writes consecutive blocks that each contain dirty data. */
+  private void writeBlocks(long from, long to) throws IOException {
+    for (MappedRun place : locate(from, to)) {
+      BlockRun run = place.run;
+      if (run.isHole()) {
+        writeNew(run);
+      } else {
+        if (place.ownership.session == null) {
+          overwritten.add(run);
+          long length = place.version.length();
+          long end = length / BLOCK;
+          if (length % BLOCK != 0 && run.fileBlock() <= end && end < run.end()) {
+            endBlocks.add(end);
+          }
+        }
+        for (long block = run.fileBlock(); block < run.end(); block++) {
+          complete(block, run, place.valid, place.ownership.session == null);
+        }
+        submitWrite(run, place.ownership, place.version);
+        lastAddress = run.address() + run.count() - 1;
+      }
+    }
+  }
+
+  /** Maps a range of blocks, including written but uncommitted ones. */
+  private List<MappedRun> locate(long from, long to) throws IOException {
+    BlockMapCache.BlockMapping below = committed.locateToWrite(from, to);
+    BlockOwnership committedOnes = new BlockOwnership(null, below.requestedAt());
+    List<MappedRun> places = new ArrayList<>();
+    for (BlockRun over : pending.within(from, to)) {
+      if (!over.isHole()) {
+        if (owner == null) {
+          throw new IllegalStateException("pending blocks have no owner");
+        }
+        places.add(
+            new MappedRun(over, new BlockOwnership(owner, 0), Long.MAX_VALUE, below.version()));
+        continue;
+      }
+      for (BlockRun run : below.runs()) {
+        long begin = Math.max(run.fileBlock(), over.fileBlock());
+        long end = Math.min(run.end(), over.end());
+        if (begin < end) {
+          places.add(
+              new MappedRun(
+                  run.part(begin, end), committedOnes, below.validBytes(), below.version()));
+        }
+      }
+    }
+    return places;
+  }
+
+  /**
+   * Fills in the unwritten part of a block in its page.
+   *
+   * @param isCommitted whether writes to the block are visible to other mounts
+   */
+  private void complete(long block, BlockRun where, long fileValid, boolean isCommitted)
+      throws IOException {
+    if (pages.isWhole(block)) {
+      parts.markFullyWritten(block);
+      return;
+    }
+    if (!isCommitted) {
+      parts.add(block, where.isHole(), pages.dirtyRangesOf(block), DirtyPages.withinPage(block));
+    }
+    fill(block, where, fileValid);
+  }
+
+  /**
+   * Reads the unwritten part of a block into its page. May run on any thread, but only on one at a
+   * time per block.
+   */
+  private void fill(long block, BlockRun where, long fileValid) throws IOException {
+    long valid = where.isHole() ? 0 : fileValid - block * BLOCK;
+    ByteBuffer before =
+        valid > 0
+            ? store.devices().read(where.part(block, block + 1).range())
+            : BounceBuffer.of(BLOCK);
+    BounceBuffer.zeroFrom(before, valid);
+    pages.fill(block, before);
+  }
+
+  private void takeEarmarked(BlockRun hole) throws IOException {
+    if (lastAddress == 0 && hole.fileBlock() > 0) {
+      BlockRun before = locate(hole.fileBlock() - 1, hole.fileBlock()).get(0).run;
+      lastAddress = before.isHole() ? 0 : before.address();
+    }
+    while (readyBlocks + earmarked < hole.count()) {
+      // Another mount has freed blocks of this file that were going to be overwritten in place.
+      int missing = hole.count() - readyBlocks - earmarked;
+      earmarked += pool.earmark(inode, missing, missing, lastAddress);
+    }
+    pool.renewEarmarked(inode, lastAddress);
+    int count = earmarked;
+    earmarked = 0;
+    ReservedBlockPool.ReservedRanges more = pool.take(count, lastAddress);
+    if (takenLast != null && readyBlocks > 0 && !more.session().equals(takenLast.session())) {
+      taken.add(more); // so that they are returned with the others
+      throw VolumeMetadataClient.sessionLost();
+    }
+    takenLast = more;
+    ready.addAll(more.ranges());
+    readyBlocks += count;
+  }
+
+  /** Removes the given number of blocks from the ready queue. */
+  private ReservedBlockPool.ReservedRanges use(int count) {
+    List<BlockRange> used = new ArrayList<>();
+    for (int left = count; left > 0; ) {
+      BlockRange next = ready.remove();
+      int some = Math.min(left, next.count());
+      used.add(next.part(0, some));
+      if (some < next.count()) {
+        ready.addFirst(next.part(some, next.count() - some));
+      }
+      left -= some;
+    }
+    readyBlocks -= count;
+    return Objects.requireNonNull(takenLast).part(used);
+  }
+
+  private void writeNew(BlockRun hole) throws IOException {
+    if (readyBlocks < hole.count()) {
+      takeEarmarked(hole);
+    }
+    ReservedBlockPool.ReservedRanges blocks = use(hole.count());
+    taken.add(blocks);
+    SessionId first = owner != null ? owner : taken.get(0).session();
+    if (!first.equals(blocks.session())) {
+      throw VolumeMetadataClient.sessionLost();
+    }
+    for (long block = hole.fileBlock(); block < hole.end(); block++) {
+      complete(block, hole, 0, false);
+    }
+    BlockOwnership reserved = new BlockOwnership(blocks.session(), 0);
+    long fileBlock = hole.fileBlock();
+    for (BlockRange range : blocks.ranges()) {
+      BlockRun run = new BlockRun(fileBlock, range.count(), range.address());
+      submitWrite(run, reserved, null);
+      added.add(run);
+      fileBlock = run.end();
+      lastAddress = range.address() + range.count() - 1;
+    }
+  }
+
+  /** Submits an asynchronous write of blocks whose pages are now complete. */
+  private void submitWrite(
+      BlockRun run, BlockOwnership ownership, BlockMapCache.@Nullable FileVersion of)
+      throws IOException {
+    writes.awaitSlot(); // this wait may leave the lease in doubt or the mapping expired
+    ownership.await(store); // wait here rather than on a shared transfer thread
+    WritableParts known = refreshed(run, new WritableParts(List.of(run), ownership, of));
+    unflushed.add(store.devices(), run.range());
+    writes.submit(
+        () -> {
+          ownership.await(store); // the lease may have come into doubt while queued
+          ownership.check(store);
+          WritableParts now = refreshed(run, known);
+          while (!now.parts.isEmpty()) {
+            BlockRun part = now.parts.get(0);
+            store.devices().write(part.range(), pages.content(part));
+            List<BlockRun> rest = now.parts.subList(1, now.parts.size());
+            now = new WritableParts(rest, now.ownership, now.version);
+            if (!rest.isEmpty()) { // the mapping may have expired during a slow write
+              now = refreshed(run.part(part.end(), run.end()), now);
+            }
+          }
+        });
+  }
+}

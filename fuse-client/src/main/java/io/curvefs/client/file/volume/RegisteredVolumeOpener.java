@@ -1,0 +1,120 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Volume;
+import io.curvefs.space.VolumeUri;
+import io.curvefs.space.device.BlockDevice;
+import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.open.BlockDeviceFactory;
+import io.curvefs.space.format.QuarantinePeriod;
+import io.curvefs.space.format.VolumeHeaderOperations;
+import io.curvefs.space.format.VolumeIdentity;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+
+/** Opens the file system's volumes, as last reported by the coordinator. Thread-safe. */
+public final class RegisteredVolumeOpener implements VolumeOpener {
+  private final MetaClient meta;
+
+  public RegisteredVolumeOpener(MetaClient meta) {
+    this.meta = meta;
+  }
+
+  /**
+   * Returns an opener for writers. It rejects a device that may execute a write long after it timed
+   * out, unless the quarantine period is long enough to cover that.
+   */
+  public VolumeOpener forWriting() {
+    return (number, operationMax) -> {
+      BlockDevice device = open(number, operationMax);
+      boolean safe = false;
+      try {
+        requireSafeQuarantine(device, meta.fileSystem());
+        safe = true;
+        return device;
+      } finally {
+        if (!safe) {
+          device.close();
+        }
+      }
+    };
+  }
+
+  /** See {@link QuarantinePeriod#require}. */
+  public static void requireSafeQuarantine(BlockDevice device, FileSystem fileSystem)
+      throws IOException {
+    int seconds = fileSystem.getVolumeStorage().getQuarantineSeconds();
+    QuarantinePeriod.require(
+        device, Duration.ofSeconds(seconds), quarantineCommand(fileSystem.getName()));
+  }
+
+  /** Returns the command that extends the quarantine period; the caller appends the seconds. */
+  public static String quarantineCommand(String fileSystem) {
+    return "curvefs fs set " + fileSystem + " --quarantine";
+  }
+
+  private List<Volume> all() {
+    return meta.fileSystem().getVolumeStorage().getVolumesList();
+  }
+
+  public List<Integer> numbers() {
+    return numbersOf(meta.fileSystem());
+  }
+
+  static List<Integer> numbersOf(FileSystem fileSystem) {
+    return fileSystem.getVolumeStorage().getVolumesList().stream().map(Volume::getNumber).toList();
+  }
+
+  /** Returns the volumes' URIs, without passwords. */
+  public List<String> uris() {
+    return all().stream().map(volume -> VolumeUri.redacted(volume.getUri())).toList();
+  }
+
+  private static Optional<Volume> find(FileSystem fileSystem, int number) {
+    return fileSystem.getVolumeStorage().getVolumesList().stream()
+        .filter(volume -> volume.getNumber() == number)
+        .findFirst();
+  }
+
+  @Override
+  public BlockDevice open(int number, Duration operationMax) throws IOException {
+    FileSystem fileSystem = meta.fileSystem();
+    Optional<Volume> volume = find(fileSystem, number);
+    if (volume.isEmpty()) { // metaservers allocate from a new volume as soon as it is added
+      volume = find(meta.latestFileSystem(), number);
+    }
+    if (volume.isEmpty()) {
+      throw new IOException(
+          "volume "
+              + number
+              + " of file system '"
+              + fileSystem.getName()
+              + "' is unknown to this mount");
+    }
+    VolumeIdentity expected =
+        new VolumeIdentity(
+            UUID.fromString(fileSystem.getUuid()), number, UUID.fromString(volume.get().getUuid()));
+    BlockDevice device =
+        BlockDeviceFactory.open(
+            volume.get().getUri(),
+            DeviceOptions.DEFAULT
+                .withTimeout(operationMax)
+                .withVerifier(VolumeHeaderOperations.verifierFor(expected))
+                .withLeaseClock(LeaseClock::nanos));
+    boolean right = false;
+    try {
+      VolumeHeaderOperations.check(device, expected);
+      right = true;
+      return device;
+    } finally {
+      if (!right) {
+        device.close();
+      }
+    }
+  }
+}

@@ -1,0 +1,625 @@
+package io.curvefs.client.file.volume;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.SpaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.space.BlockRange;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Blocks that this mount has reserved in one Raft group and poolset and not used yet. A writer
+ * first earmarks blocks, so that write(2) itself reports a full volume, takes them at write-out,
+ * and returns any it does not need. Blocks are reserved ahead, in batches that grow with the rate
+ * of use, so that streaming writes do not wait for a request. Thread-safe.
+ */
+final class ReservedBlockPool {
+  /** Minimum reservation: 1 MiB. */
+  private static final int STEP_MIN = 256;
+
+  /** Maximum reservation: 64 MiB. */
+  private static final int STEP_MAX = 1 << 14;
+
+  /** If a reservation is used up within this time, the next one is larger. */
+  private static final long FAST_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  private static final long SPARE_NANOS = TimeUnit.SECONDS.toNanos(5);
+  private static final long RETRY_MILLIS = 100;
+
+  /** Maximum retry delay. Many writers may be polling a metaserver for space on a full volume. */
+  private static final ExponentialBackoff BACKOFF_MILLIS =
+      new ExponentialBackoff(RETRY_MILLIS, 1_000);
+
+  private final VolumeMetadataClient meta;
+  private final int group;
+  private final String poolSet;
+  private final Duration reclaimWaitMax;
+  private final Executor background;
+  private final Runnable shortage;
+  private final LongSupplier nanoTime;
+  private final AbandonedBlocks abandoned;
+
+  /**
+   * Unused ranges by start address, with adjacent ranges merged. All belong to {@link #session}.
+   */
+  @GuardedBy("this")
+  private final NavigableMap<Long, Integer> free = new TreeMap<>();
+
+  @GuardedBy("this")
+  private @Nullable SessionId session;
+
+  /** Sequence number of the last grant. */
+  @GuardedBy("this")
+  private long number;
+
+  @GuardedBy("this")
+  private long blocks;
+
+  /** Number of unused blocks that are earmarked for writes. */
+  @GuardedBy("this")
+  private long earmarked;
+
+  @GuardedBy("this")
+  private int step = STEP_MIN;
+
+  @GuardedBy("this")
+  private long requestedAt;
+
+  @GuardedBy("this")
+  private long usedAt;
+
+  @GuardedBy("this")
+  private boolean scarce;
+
+  @GuardedBy("this")
+  private boolean requestInFlight;
+
+  /** Whether a background reservation is queued. */
+  @GuardedBy("this")
+  private boolean prefetchQueued;
+
+  /**
+   * The error with which a writer last gave up. Concurrent waiters reuse it instead of sending
+   * their own requests.
+   */
+  @GuardedBy("this")
+  private @Nullable ErrorCode sharedFailure;
+
+  /** That error applies to writers that started waiting before this time. */
+  @GuardedBy("this")
+  private long sharedFailureCutoff;
+
+  /**
+   * Creates an empty pool.
+   *
+   * @param reclaimWaitMax the maximum time until freed blocks are reallocated, and thus how long a
+   *     writer waits for them
+   * @param shortage notified when a writer waits for blocks that this mount may be holding in
+   *     reservations
+   */
+  ReservedBlockPool(
+      VolumeMetadataClient meta,
+      int group,
+      String poolSet,
+      Duration reclaimWaitMax,
+      Executor background,
+      Runnable shortage,
+      LongSupplier nanoTime) {
+    this.meta = meta;
+    this.group = group;
+    this.poolSet = poolSet;
+    this.reclaimWaitMax = reclaimWaitMax;
+    this.background = background;
+    this.shortage = shortage;
+    this.nanoTime = nanoTime;
+    this.abandoned = new AbandonedBlocks(meta, group, nanoTime);
+  }
+
+  /**
+   * Reserved blocks and the session that owns them.
+   *
+   * @param number the sequence number of the last grant before they were taken
+   */
+  record ReservedRanges(SessionId session, long number, List<BlockRange> ranges) {
+    /**
+     * Returns other ranges with the same session and grant number; they must come from this or an
+     * earlier take.
+     */
+    ReservedRanges part(List<BlockRange> some) {
+      return new ReservedRanges(session, number, some);
+    }
+  }
+
+  /**
+   * Earmarks blocks for a write. The caller must then call {@link #take} or {@link #unearmark}.
+   *
+   * @param inode an inode of the group, on whose behalf blocks are requested
+   * @param count the maximum number of blocks
+   * @param totalNeeded the number of blocks that the rest of the write needs, including these; when
+   *     space is scarce nothing is reserved ahead, but these are reserved at once
+   * @param afterAddress the address after which the blocks should preferably be placed; 0 for
+   *     anywhere
+   * @return the number earmarked, at least one, so that a volume can be filled to its last block
+   * @throws StatusException ENOSPC if no block is free
+   */
+  int earmark(InodeId inode, int count, int totalNeeded, long afterAddress) throws StatusException {
+    SpaceWait spaceWait = new SpaceWait(totalNeeded);
+    while (true) {
+      int here;
+      int wanted;
+      int needed;
+      synchronized (this) {
+        dropIfSessionEnded();
+        usedAt = nanoTime.getAsLong();
+        long spare = blocks - earmarked;
+        if (sharedFailure != null && sharedFailureCutoff - spaceWait.begun > 0) {
+          if (sharedFailure != ErrorCode.ENOSPC || spare <= 0) {
+            throw new StatusException(sharedFailure);
+          }
+          spaceWait.rejected = true;
+        }
+        // To keep transfers large, accept fewer blocks than the page needs only if no more may
+        // exist.
+        int least = scarce || spaceWait.rejected ? 1 : count;
+        // Do not earmark blocks whose session may have expired; a response proves that it is alive.
+        here = isSessionInDoubt() || spare < least ? 0 : (int) Math.min(count, spare);
+        if (here == 0 && requestInFlight) {
+          awaitResponse();
+          continue;
+        }
+        earmarked += here;
+        boolean few = !scarce && blocks - earmarked < step / 2;
+        if (here > 0 && (requestInFlight || prefetchQueued || !few)) {
+          return here;
+        }
+        requestInFlight = here == 0;
+        prefetchQueued |= here > 0;
+        needed = (int) Math.max(1, spaceWait.needed - spare);
+        wanted = scarce ? needed : Math.max(needed, nextStep());
+      }
+      if (here > 0) {
+        background.execute(() -> reserveAhead(inode, wanted));
+        return here;
+      }
+      reserve(inode, wanted, needed, afterAddress, spaceWait);
+    }
+  }
+
+  /**
+   * Takes one block on a best-effort basis. Sends at most one request and does not wait for other
+   * writers.
+   *
+   * @param inode an inode of the group, on whose behalf the block is requested
+   * @param afterAddress the address after which the block should preferably be placed; 0 for
+   *     anywhere
+   * @return the block, or null if none is available now
+   */
+  @Nullable ReservedRanges tryTakeOne(InodeId inode, long afterAddress) throws StatusException {
+    ReservedRanges here = tryTakeOne(afterAddress);
+    if (here != null) {
+      return here;
+    }
+    try {
+      add(meta.reserveSpare(inode, poolSet, afterAddress));
+    } catch (StatusException e) {
+      if (isOutOfSpace(e.errorCode()) || isOutage(e.errorCode())) {
+        return null;
+      }
+      throw e;
+    }
+    return tryTakeOne(afterAddress);
+  }
+
+  private synchronized @Nullable ReservedRanges tryTakeOne(long afterAddress)
+      throws StatusException {
+    dropIfSessionEnded();
+    if (isSessionInDoubt() || blocks - earmarked <= 0) {
+      return null;
+    }
+    earmarked++;
+    return take(1, afterAddress);
+  }
+
+  /** The deadline and backoff state of one write that waits for space. */
+  private final class SpaceWait {
+    private final long begun = nanoTime.getAsLong();
+    private final long end = begun + reclaimWaitMax.toNanos();
+
+    /**
+     * The time at which closed files were reported to the metaservers, which happens only when it
+     * might free space.
+     */
+    private long closesReportedAt;
+
+    /** The time by which those closes have taken effect. */
+    private @Nullable Long closesEffectiveAt;
+
+    private long pauseMillis = RETRY_MILLIS;
+
+    /** The minimum number of blocks to request. */
+    private int needed;
+
+    private boolean rejected;
+
+    SpaceWait(int needed) {
+      this.needed = needed;
+    }
+
+    /** Whether a retry may succeed after this error. */
+    boolean shouldRetry(ErrorCode refusal) {
+      if (refusal == ErrorCode.SPACE_RESTS) {
+        return nanoTime.getAsLong() - end <= 0;
+      }
+      if (refusal != ErrorCode.SPACE_HELD_OPEN) {
+        return false;
+      }
+      if (closesEffectiveAt == null) {
+        // Report only once, because other processes close files continuously.
+        closesReportedAt = nanoTime.getAsLong();
+        boolean some = meta.reportClosedFiles();
+        closesEffectiveAt =
+            nanoTime.getAsLong() + (some ? SpaceClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0);
+      }
+      return nanoTime.getAsLong() - closesEffectiveAt < 0;
+    }
+
+    /**
+     * Returns a cutoff time: writers that started waiting before it have also waited long enough.
+     *
+     * @param requestedAt the time of the last rejected request
+     */
+    long failureCutoff(ErrorCode last, long requestedAt) {
+      return switch (last) {
+        case SPACE_RESTS -> requestedAt - reclaimWaitMax.toNanos();
+        case SPACE_HELD_OPEN -> closesReportedAt;
+        default -> requestedAt;
+      };
+    }
+
+    /** Sleeps with exponential backoff. */
+    void pause() throws StatusException {
+      try {
+        Thread.sleep(pauseMillis);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new StatusException(ErrorCode.EINTR);
+      }
+      pauseMillis = BACKOFF_MILLIS.after(pauseMillis);
+    }
+  }
+
+  /**
+   * Waits for another writer's in-flight reservation, which requests more than that writer needs.
+   * Bounded by the request timeout.
+   */
+  @GuardedBy("this")
+  private void awaitResponse() throws StatusException {
+    try {
+      TimeUnit.MILLISECONDS.timedWait(this, RETRY_MILLIS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new StatusException(ErrorCode.EINTR);
+    }
+  }
+
+  @GuardedBy("this")
+  private int nextStep() {
+    long now = nanoTime.getAsLong();
+    step =
+        now - requestedAt < FAST_NANOS
+            ? Math.min(STEP_MAX, step * 2)
+            : Math.max(STEP_MIN, step / 2);
+    requestedAt = now;
+    return step;
+  }
+
+  private void reserveAhead(InodeId inode, int wanted) {
+    long afterAddress;
+    synchronized (this) {
+      prefetchQueued = false;
+      if (requestInFlight) {
+        return; // a writer has already started its own request
+      }
+      requestInFlight = true;
+      afterAddress = free.isEmpty() ? 0 : free.lastKey() + free.lastEntry().getValue() - 1;
+    }
+    try {
+      add(meta.reserve(inode, poolSet, wanted, 1, afterAddress));
+    } catch (StatusException e) {
+      synchronized (this) {
+        scarce = true; // the next writer that needs blocks gets the error
+      }
+    } finally {
+      finishRequest();
+    }
+  }
+
+  private synchronized void shareFailure(ErrorCode why, long since) {
+    if (sharedFailure == null || since - sharedFailureCutoff > 0) {
+      sharedFailure = why;
+      sharedFailureCutoff = since;
+    }
+  }
+
+  /** Whether the error means that fewer blocks are available than were requested. */
+  static boolean isOutOfSpace(ErrorCode refusal) {
+    return refusal == ErrorCode.ENOSPC
+        || refusal == ErrorCode.SPACE_RESTS
+        || refusal == ErrorCode.SPACE_HELD_OPEN;
+  }
+
+  private static boolean isOutage(ErrorCode refusal) {
+    return refusal == ErrorCode.BUSY
+        || refusal == ErrorCode.TIMED_OUT
+        || refusal == ErrorCode.UNREACHABLE;
+  }
+
+  private synchronized void finishRequest() {
+    requestInFlight = false;
+    notifyAll();
+  }
+
+  private void reserve(
+      InodeId inode, int wanted, int needed, long afterAddress, SpaceWait spaceWait)
+      throws StatusException {
+    long begun = nanoTime.getAsLong();
+    try {
+      add(meta.reserve(inode, poolSet, wanted, needed, afterAddress));
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+        spaceWait.pause();
+        return; // retried in the next session
+      }
+      spaceWait.rejected = true;
+      if (isOutage(e.errorCode())) {
+        shareFailure(e.errorCode(), begun);
+      }
+      boolean full = isOutOfSpace(e.errorCode());
+      if (full && spaceWait.needed > 1) {
+        spaceWait.needed /= 2; // a smaller request may succeed
+        return;
+      }
+      if (!spaceWait.shouldRetry(e.errorCode())) {
+        if (full && needed == 1) {
+          shareFailure(ErrorCode.ENOSPC, spaceWait.failureCutoff(e.errorCode(), begun));
+        }
+        throw full ? new StatusException(ErrorCode.ENOSPC) : e;
+      }
+      shortage.run();
+      spaceWait.pause();
+    } finally {
+      finishRequest();
+    }
+  }
+
+  /** Adds granted blocks, unless their session has ended while the request was in flight. */
+  private synchronized void add(VolumeMetadataClient.BlockGrant granted) {
+    if (meta.hasEnded(granted.session())) {
+      return;
+    }
+    if (session == null || !session.equals(granted.session())) {
+      free.clear();
+      blocks = 0;
+      session = granted.session();
+    }
+    number = Math.max(number, granted.number());
+    scarce = granted.scarce();
+    granted.ranges().forEach(this::put);
+  }
+
+  @GuardedBy("this")
+  private void put(BlockRange range) {
+    blocks += range.count();
+    long begin = range.address();
+    long end = begin + range.count();
+    Map.Entry<Long, Integer> before = free.lowerEntry(begin);
+    if (before != null && before.getKey() + before.getValue() == begin && fits(before, end)) {
+      begin = before.getKey();
+    }
+    Integer after = free.get(end);
+    if (after != null && end + after - begin <= STEP_MAX) {
+      free.remove(end);
+      end += after;
+    }
+    free.put(begin, (int) (end - begin));
+  }
+
+  /** Limits merging so that range lengths fit in an int. */
+  private static boolean fits(Map.Entry<Long, Integer> before, long end) {
+    return end - before.getKey() <= STEP_MAX;
+  }
+
+  @GuardedBy("this")
+  private void dropIfSessionEnded() {
+    if (session != null && meta.hasEnded(session)) {
+      free.clear();
+      blocks = 0;
+      session = null;
+    }
+  }
+
+  /** Whether the blocks belong to a session whose lease may have expired. */
+  @GuardedBy("this")
+  private boolean isSessionInDoubt() {
+    return session != null && !meta.isCurrent(session);
+  }
+
+  /** Releases earmarked blocks that are no longer needed. */
+  synchronized void unearmark(int count) {
+    earmarked -= count;
+  }
+
+  /**
+   * Ensures that earmarked blocks are still reserved, replacing any that were lost with their
+   * session.
+   *
+   * @param inode an inode of the group, on whose behalf blocks are requested
+   * @param afterAddress the address after which the blocks should preferably be placed; 0 for
+   *     anywhere
+   * @throws StatusException if there are no free blocks or no session
+   */
+  void renewEarmarked(InodeId inode, long afterAddress) throws StatusException {
+    synchronized (this) {
+      dropIfSessionEnded();
+      if (blocks >= earmarked && !isSessionInDoubt()) {
+        return;
+      }
+    }
+    // Re-earmark one block: that succeeds only once all other earmarks are covered, and requests no
+    // more than they need.
+    unearmark(1);
+    try {
+      earmark(inode, 1, 1, afterAddress);
+    } catch (StatusException e) {
+      unearmark(-1);
+      throw e;
+    }
+  }
+
+  /**
+   * Takes earmarked blocks.
+   *
+   * @param afterAddress the address after which the blocks should preferably be placed; 0 for
+   *     anywhere
+   * @throws StatusException SESSION_EXPIRED if the session, and with it the blocks, are lost
+   */
+  synchronized ReservedRanges take(int count, long afterAddress) throws StatusException {
+    earmarked -= count;
+    dropIfSessionEnded();
+    SessionId owner = session;
+    if (owner == null || isSessionInDoubt() || blocks < count) {
+      throw VolumeMetadataClient.sessionLost();
+    }
+    List<BlockRange> taken = new ArrayList<>();
+    int left = count;
+    Integer next = afterAddress == 0 ? null : free.get(afterAddress + 1);
+    if (next != null) {
+      left -= takeFrom(afterAddress + 1, left, taken);
+    }
+    while (left > 0) {
+      left -= takeFrom(bestFor(left), left, taken);
+    }
+    usedAt = nanoTime.getAsLong();
+    return new ReservedRanges(owner, number, taken);
+  }
+
+  /** Returns blocks that were taken but never written. They become earmarked again. */
+  synchronized void putBack(ReservedRanges unused) {
+    dropIfSessionEnded();
+    for (BlockRange range : unused.ranges()) {
+      earmarked += range.count();
+      if (unused.session().equals(session)) {
+        put(range);
+      }
+    }
+  }
+
+  /**
+   * Returns the address of the shortest range that is long enough, or else of the longest range.
+   */
+  @GuardedBy("this")
+  private long bestFor(int count) {
+    long best = 0;
+    int length = 0;
+    for (Map.Entry<Long, Integer> range : free.entrySet()) {
+      int candidate = range.getValue();
+      boolean better =
+          length < count ? candidate > length : candidate >= count && candidate < length;
+      if (better) {
+        best = range.getKey();
+        length = candidate;
+      }
+    }
+    return best;
+  }
+
+  @GuardedBy("this")
+  private int takeFrom(long address, int wanted, List<BlockRange> into) {
+    int length = free.remove(address);
+    int count = Math.min(length, wanted);
+    if (length > count) {
+      free.put(address + count, length - count);
+    }
+    blocks -= count;
+    into.add(new BlockRange(address, count));
+    return count;
+  }
+
+  /**
+   * Abandons blocks that were taken but not committed. A write to them may still be in flight, so
+   * they are quarantined before being returned.
+   *
+   * @param quarantine the quarantine period
+   */
+  void abandon(ReservedRanges uncommitted, Duration quarantine) {
+    abandoned.add(uncommitted, quarantine);
+  }
+
+  /** Returns abandoned blocks whose quarantine has expired to the metaserver. */
+  void releaseAbandoned() {
+    abandoned.releaseExpired();
+  }
+
+  /**
+   * Returns blocks that are not earmarked to the metaserver, if space is scarce or the pool is
+   * idle.
+   *
+   * @param all whether to return them unconditionally
+   */
+  void releaseSpare(boolean all) {
+    synchronized (this) {
+      boolean idle = nanoTime.getAsLong() - usedAt > SPARE_NANOS;
+      if (requestInFlight || !(all || idle || scarce)) {
+        return;
+      }
+      if (idle) {
+        step = STEP_MIN;
+        scarce = false;
+      }
+    }
+    releaseUnearmarked();
+  }
+
+  private void releaseUnearmarked() {
+    List<BlockRange> spare = new ArrayList<>();
+    SessionId owner;
+    long numberMax;
+    synchronized (this) {
+      dropIfSessionEnded();
+      owner = session;
+      numberMax = number;
+      if (owner == null || isSessionInDoubt()) {
+        return;
+      }
+      while (blocks > earmarked) {
+        takeFrom(free.lastKey(), (int) Math.min(STEP_MAX, blocks - earmarked), spare);
+      }
+    }
+    if (!spare.isEmpty()) {
+      try {
+        meta.releaseBlocks(group, owner, numberMax, spare);
+      } catch (StatusException e) {
+        // The outcome is unknown, so the blocks must not be used;
+        // VolumeMetadataClient.resolveInDoubtRequests retries the
+        // request.
+      }
+    }
+  }
+
+  /** Returns the number of reserved, unused blocks. */
+  synchronized long blocks() {
+    return blocks;
+  }
+}

@@ -1,0 +1,128 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+
+/**
+ * Defragments closed files by moving their blocks into fewer extents. Holds the resources shared by
+ * all files, and processes one file at a time.
+ */
+public final class VolumeDefragmenter implements AutoCloseable {
+  private static final int TRANSFER_THREADS = 4;
+
+  final VolumeMetadataClient meta;
+  final VolumeDevices devices;
+  final BlockMapTtl freshness;
+  final ByteRateLimiter bandwidth;
+  final LongSupplier nanoTime;
+  final ExecutorService transfers =
+      Executors.newFixedThreadPool(
+          TRANSFER_THREADS, new DefaultThreadFactory("volume-transfer", true));
+  private final BlockDiscarder discarder;
+  private final Map<Integer, AbandonedBlocks> abandoned = new ConcurrentHashMap<>();
+
+  VolumeDefragmenter(
+      VolumeMetadataClient meta,
+      VolumeDevices devices,
+      BlockMapTtl freshness,
+      ByteRateLimiter bandwidth,
+      LongSupplier nanoTime) {
+    this.meta = meta;
+    this.devices = devices;
+    this.freshness = freshness;
+    this.bandwidth = bandwidth;
+    this.nanoTime = nanoTime;
+    this.discarder = new BlockDiscarder(meta, devices, freshness, nanoTime);
+  }
+
+  /**
+   * Opens the volumes and starts discarding freed blocks, as a mount does.
+   *
+   * @param bandwidth the rate limit for moved data
+   * @throws IOException if a volume is unusable; the message names the volume and the fix
+   */
+  public static VolumeDefragmenter open(
+      NamespaceClient namespace,
+      VolumeOpener volumes,
+      List<Integer> numbers,
+      ByteRateLimiter bandwidth)
+      throws IOException {
+    BlockMapTtl freshness =
+        new BlockMapTtl(
+            Duration.ofSeconds(
+                namespace.meta().fileSystem().getVolumeStorage().getQuarantineSeconds()),
+            LeaseClock::nanos);
+    VolumeDevices devices =
+        new VolumeDevices(
+            number -> volumes.open(number, freshness.transferTimeout()), new VolumeMeters());
+    VolumeDefragmenter mover =
+        new VolumeDefragmenter(
+            new RemoteVolumeMeta(namespace, devices),
+            devices,
+            freshness,
+            bandwidth,
+            LeaseClock::nanos);
+    boolean opened = false;
+    try {
+      for (int number : numbers) {
+        devices.open(number);
+      }
+      mover.discarder.start();
+      opened = true;
+      return mover;
+    } finally {
+      if (!opened) {
+        mover.close();
+      }
+    }
+  }
+
+  public FileDefragmenter file(InodeId inode) {
+    return new FileDefragmenter(this, inode);
+  }
+
+  /**
+   * Abandons reserved blocks that will not be committed. A write to them may still be in flight.
+   */
+  void abandon(InodeId inode, VolumeMetadataClient.BlockGrant granted) throws StatusException {
+    abandoned
+        .computeIfAbsent(meta.groupOf(inode), group -> new AbandonedBlocks(meta, group, nanoTime))
+        .add(
+            new ReservedBlockPool.ReservedRanges(
+                granted.session(), granted.number(), granted.ranges()),
+            freshness.transferTimeout().multipliedBy(2));
+  }
+
+  void releaseExpired() {
+    if (devices.hasNoInDoubtWrites()) {
+      abandoned.values().forEach(AbandonedBlocks::releaseExpired);
+    }
+    meta.resolveInDoubtRequests();
+  }
+
+  /** Closes the volumes. Recently abandoned blocks are released when the session ends. */
+  @Override
+  public void close() {
+    discarder.close();
+    transfers.shutdown();
+    try {
+      transfers.awaitTermination(freshness.transferTimeout().toMillis(), TimeUnit.MILLISECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    devices.close();
+  }
+}

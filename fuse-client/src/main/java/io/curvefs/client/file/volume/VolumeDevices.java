@@ -1,0 +1,426 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.device.BlockDevice;
+import io.curvefs.space.device.DeviceTimeoutException;
+import io.curvefs.space.device.LostWritesException;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The file system's volumes that this mount can reach. A failing volume is reopened if that helps:
+ * its address may have changed, or its disk may have been detached and reattached. Thread-safe.
+ */
+final class VolumeDevices implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(VolumeDevices.class);
+
+  /** Opens a volume and verifies its identity. */
+  @FunctionalInterface
+  interface DeviceOpener {
+    BlockDevice open(int volume) throws IOException;
+  }
+
+  /**
+   * A background flush starts once this much was written to a volume since its last flush, so that
+   * the device works ahead and the next synchronous flush is short.
+   */
+  static final long UNFLUSHED_BYTES_MAX = 64 << 20;
+
+  /**
+   * Minimum interval between attempts to open a failing volume, so that callers do not each wait
+   * for their own attempt.
+   */
+  private static final long REOPEN_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  private static final int REOPEN_THREADS = 4;
+
+  private final DeviceOpener opener;
+  private final Map<Integer, OpenVolume> open = new ConcurrentHashMap<>();
+  private final Map<Integer, OpenAttempts> attempts = new ConcurrentHashMap<>();
+
+  /** Replaced devices. Writes that timed out on them may still be executed. */
+  private final List<BlockDevice> replaced = new CopyOnWriteArrayList<>();
+
+  private final VolumeMeters meters;
+
+  /** Several threads, so that an unresponsive volume does not delay reopening the others. */
+  private final ScheduledExecutorService reopenExecutor =
+      Executors.newScheduledThreadPool(
+          REOPEN_THREADS, new DefaultThreadFactory("volume-renew", true));
+
+  private final ExecutorService earlyFlushes =
+      Executors.newSingleThreadExecutor(new DefaultThreadFactory("volume-flush", true));
+
+  /** The state of the attempts to open one volume. Only one attempt runs at a time. */
+  private static final class OpenAttempts {
+    final ReentrantLock lock = new ReentrantLock();
+
+    /** The last attempt's error, or null if there was none or it was reset. */
+    volatile @Nullable String failure;
+
+    volatile long failedAt;
+
+    /** Whether a background attempt is queued or running. */
+    final AtomicBoolean planned = new AtomicBoolean();
+
+    /** Released when the first background attempt has finished or a wait for it has timed out. */
+    final CountDownLatch first = new CountDownLatch(1);
+
+    /** Whether the volume was logged as unreachable. */
+    volatile boolean loggedUnreachable;
+
+    boolean failedRecently() {
+      return failure != null && System.nanoTime() - failedAt < REOPEN_INTERVAL_NANOS;
+    }
+
+    void awaitFirst(long nanosMax) {
+      try {
+        if (!first.await(nanosMax, TimeUnit.NANOSECONDS)) {
+          first.countDown();
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      }
+    }
+
+    /** Fails fast if the last attempt failed recently or another thread is retrying it. */
+    void failFastIfFailing() throws IOException {
+      String last = failure;
+      if (last != null
+          && (failedRecently() || (lock.isLocked() && !lock.isHeldByCurrentThread()))) {
+        throw new IOException(last);
+      }
+    }
+  }
+
+  /** An open volume. */
+  private static final class OpenVolume {
+    final int number;
+    final BlockDevice device;
+
+    /** Added to the device's own epoch; higher than all epochs before the volume was reopened. */
+    final long firstEpoch;
+
+    /** Approximate number of bytes written since the last flush started. */
+    final AtomicLong unflushed = new AtomicLong();
+
+    /** Whether a background flush is queued or in flight. */
+    final AtomicBoolean flushedEarly = new AtomicBoolean();
+
+    /** Whether a reopen check is running or ran recently. */
+    final AtomicBoolean reopening = new AtomicBoolean();
+
+    OpenVolume(int number, BlockDevice device, long firstEpoch) {
+      this.number = number;
+      this.device = device;
+      this.firstEpoch = firstEpoch;
+    }
+
+    long epoch() {
+      return firstEpoch + device.epoch();
+    }
+  }
+
+  /** An operation on a device. */
+  @FunctionalInterface
+  private interface DeviceOperation<T> {
+    T run(BlockDevice device) throws IOException;
+  }
+
+  VolumeDevices(DeviceOpener opener, VolumeMeters meters) {
+    this.opener = opener;
+    this.meters = meters;
+  }
+
+  private <T> T use(OpenVolume volume, DeviceOperation<T> operation) throws IOException {
+    try {
+      return operation.run(volume.device);
+    } catch (IOException e) {
+      if (e instanceof DeviceTimeoutException) {
+        BounceBuffer.abandon();
+      }
+      if (!volume.reopening.getAndSet(true)) {
+        begin(() -> reopen(volume));
+      }
+      throw e;
+    }
+  }
+
+  private void begin(Runnable renewal) {
+    try {
+      reopenExecutor.execute(renewal);
+    } catch (RejectedExecutionException e) {
+      // closed
+    }
+  }
+
+  /**
+   * Switches to a newly opened device if the volume's address has changed or the current device is
+   * unresponsive.
+   */
+  private void reopen(OpenVolume volume) {
+    try {
+      BlockDevice reopened = opener.open(volume.number);
+      if (!reopened.name().equals(volume.device.name()) || !isResponsive(volume.device)) {
+        log.warn("volume {} was reopened at {}", volume.number, reopened.name());
+        replaced.add(volume.device);
+        open.put(volume.number, new OpenVolume(volume.number, reopened, volume.epoch() + 1));
+        volume.device.close();
+        return;
+      }
+      reopened.close();
+    } catch (IOException e) {
+      log.debug("cannot reopen volume {}: {}", volume.number, e.getMessage());
+    }
+    reopenExecutor.schedule(
+        () -> volume.reopening.set(false), REOPEN_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
+  }
+
+  private static boolean isResponsive(BlockDevice device) {
+    try {
+      device.read(ByteBuffer.allocateDirect(BlockDevice.BLOCK_BYTES), 0);
+      return true;
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  private OpenVolume volumeOf(BlockRange range) throws IOException {
+    OpenVolume volume = volume(range.volume().value());
+    if (range.deviceOffset() + range.bytes() > volume.device.size()) {
+      use(volume, BlockDevice::refreshSize); // the volume was expanded after it was opened
+    }
+    return volume;
+  }
+
+  /** Returns a volume, opening it if necessary. Does not block on other volumes being opened. */
+  private OpenVolume volume(int number) throws IOException {
+    OpenVolume known = open.get(number);
+    return known != null ? known : opened(number, attemptsOf(number));
+  }
+
+  private OpenAttempts attemptsOf(int number) {
+    return attempts.computeIfAbsent(number, n -> new OpenAttempts());
+  }
+
+  private OpenVolume opened(int number, OpenAttempts state) throws IOException {
+    state.failFastIfFailing();
+    state.lock.lock();
+    try {
+      OpenVolume volume = open.get(number);
+      if (volume != null) {
+        return volume;
+      }
+      state.failFastIfFailing();
+      volume = new OpenVolume(number, openDevice(number, state), 0);
+      open.put(number, volume);
+      if (reopenExecutor.isShutdown()) { // closed meanwhile
+        volume.device.close();
+      }
+      return volume;
+    } finally {
+      state.lock.unlock();
+    }
+  }
+
+  private BlockDevice openDevice(int number, OpenAttempts state) throws IOException {
+    try {
+      return opener.open(number);
+    } catch (IOException e) {
+      state.failedAt = System.nanoTime();
+      state.failure = String.valueOf(e.getMessage());
+      throw e;
+    }
+  }
+
+  /** Opens a volume eagerly, even if the last attempt has just failed. */
+  void open(int number) throws IOException {
+    attemptsOf(number).failure = null;
+    volume(number);
+  }
+
+  /** Returns the numbers of the open volumes, to which new allocations are restricted. */
+  Set<Integer> reachableVolumes() {
+    return Set.copyOf(open.keySet());
+  }
+
+  /**
+   * Opens the volumes that are not open yet in the background, skipping those that failed recently.
+   */
+  void openMissing(List<Integer> numbers) {
+    for (int number : numbers) {
+      OpenAttempts state = attemptsOf(number);
+      if (!open.containsKey(number) && !state.failedRecently() && !state.planned.getAndSet(true)) {
+        begin(
+            () -> {
+              try {
+                attempt(number, state);
+              } finally {
+                state.planned.set(false);
+                state.first.countDown();
+              }
+            });
+      }
+    }
+  }
+
+  /**
+   * Opens the volumes that have not been tried yet, and waits for each to succeed or fail.
+   *
+   * @param waitMax the total timeout. Slower attempts continue in the background and are not waited
+   *     for again
+   */
+  void openUntried(List<Integer> numbers, Duration waitMax) {
+    long end = System.nanoTime() + waitMax.toNanos();
+    List<Integer> untried =
+        numbers.stream()
+            .filter(number -> !open.containsKey(number) && attemptsOf(number).failure == null)
+            .toList();
+    openMissing(untried);
+    untried.forEach(number -> attemptsOf(number).awaitFirst(end - System.nanoTime()));
+  }
+
+  private void attempt(int number, OpenAttempts state) {
+    try {
+      opened(number, state);
+      if (state.loggedUnreachable) {
+        log.info("volume {} is now reachable and in use", number);
+      }
+    } catch (IOException e) {
+      if (!state.loggedUnreachable) {
+        state.loggedUnreachable = true;
+        log.warn(
+            "volume {} is unreachable: {} Until it is reachable, files stored on it cannot be"
+                + " read, and new data goes to other volumes.",
+            number,
+            e.getMessage());
+      }
+    }
+  }
+
+  /** Reads a range into this thread's {@link BounceBuffer} buffer. */
+  ByteBuffer read(BlockRange range) throws IOException {
+    ByteBuffer into = BounceBuffer.of((int) range.bytes());
+    use(
+        volumeOf(range),
+        device -> {
+          device.read(into, range.deviceOffset());
+          return range;
+        });
+    meters.reads.increment();
+    meters.bytesRead.add(range.bytes());
+    return into;
+  }
+
+  /**
+   * Writes a {@link BounceBuffer} buffer of the range's size. The caller must first record the
+   * range with {@link UnflushedVolumes#add}.
+   */
+  void write(BlockRange range, ByteBuffer from) throws IOException {
+    OpenVolume volume = volumeOf(range);
+    use(
+        volume,
+        device -> {
+          device.write(from, range.deviceOffset());
+          return range;
+        });
+    if (volume.unflushed.addAndGet(range.bytes()) > UNFLUSHED_BYTES_MAX
+        && !volume.flushedEarly.getAndSet(true)) {
+      earlyFlushes.execute(() -> flushEarly(volume));
+    }
+    FaultPoint.BLOCKS_WRITTEN.reached();
+    meters.writes.increment();
+    meters.bytesWritten.add(range.bytes());
+  }
+
+  private void flushEarly(OpenVolume volume) {
+    volume.unflushed.set(0);
+    try {
+      volume.device.flush();
+      meters.flushes.increment();
+    } catch (IOException e) {
+      // The next flush by a writer detects the failure from the device's epoch.
+    } finally {
+      volume.flushedEarly.set(false);
+    }
+  }
+
+  /** Discards (trims) blocks whose content is no longer needed. */
+  void discard(BlockRange range) throws IOException {
+    if (use(volumeOf(range), device -> device.discard(range.deviceOffset(), range.bytes()))) {
+      FaultPoint.BLOCKS_DISCARDED.reached();
+      meters.bytesDiscarded.add(range.bytes());
+    }
+  }
+
+  /**
+   * Makes written data durable.
+   *
+   * @throws LostWritesException if some of it may be lost
+   */
+  void flush(UnflushedVolumes written) throws IOException {
+    for (Map.Entry<Integer, Long> volume : written.epochs.entrySet()) {
+      OpenVolume flushed = volume(volume.getKey());
+      flushed.unflushed.set(0);
+      // negative if written to a replaced device
+      long epoch = volume.getValue() - flushed.firstEpoch;
+      use(
+          flushed,
+          device -> {
+            device.flushSince(epoch);
+            return epoch;
+          });
+      meters.flushes.increment();
+    }
+    FaultPoint.DEVICES_FLUSHED.reached();
+  }
+
+  /** Whether no timed-out write can still be executed. */
+  boolean hasNoInDoubtWrites() {
+    return replaced.stream().allMatch(BlockDevice::isSettled)
+        && open.values().stream().allMatch(volume -> volume.device.isSettled());
+  }
+
+  /**
+   * The volumes that were written to, each with its epoch before the first write. Not thread-safe.
+   */
+  static final class UnflushedVolumes {
+    private final Map<Integer, Long> epochs = new HashMap<>();
+
+    /** Records a range. Must be called before it is written. */
+    void add(VolumeDevices devices, BlockRange range) throws IOException {
+      int volume = range.volume().value();
+      if (!epochs.containsKey(volume)) {
+        epochs.put(volume, devices.volumeOf(range).epoch());
+      }
+    }
+  }
+
+  @Override
+  public void close() {
+    reopenExecutor.shutdownNow();
+    open.values().forEach(volume -> volume.device.close());
+    earlyFlushes.shutdown(); // no more writes follow
+  }
+}

@@ -1,0 +1,328 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.space.VolumeLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The data of one file on volumes. Handles reads, length changes, and writes, for which it sets
+ * aside blocks and pages. Uncommitted data is held by the {@link VolumeWriter}. Thread-safe.
+ */
+final class VolumeFile implements FileIo {
+  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+
+  /**
+   * The kernel's maximum write size. Such a write acquires all its pages at once or is not accepted
+   * at all.
+   */
+  private static final int WRITE_BYTES_MAX = 1 << 20;
+
+  private final VolumeIoContext store;
+  private final InodeId inode;
+  private final BlockMapCache committed;
+  private final VolumeReader reader;
+  final VolumeWriter writer;
+
+  VolumeFile(VolumeIoContext store, InodeId inode) {
+    this.store = store;
+    this.inode = inode;
+    this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
+    this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
+    this.writer = new VolumeWriter(store, inode, committed, reader);
+  }
+
+  @Override
+  public InodeId inode() {
+    return inode;
+  }
+
+  @Override
+  public void opened(NamespaceClient.OpenedInode opened) {
+    committed.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
+  }
+
+  @Override
+  public ReadStream stream(long readAheadBytesMax) {
+    return new ReadStream(readAheadBytesMax);
+  }
+
+  @Override
+  public int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    committed.invalidateIfOlderThan(attributes.dataVersion());
+    int length = (int) Math.min(dst.remaining(), Math.max(0, attributes.length() - offset));
+    if (length == 0) {
+      return 0;
+    }
+    ReadAheadPlanner.ReadAheadLimits limits =
+        new ReadAheadPlanner.ReadAheadLimits(
+            stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
+    ReadAheadPlanner.ReadAheadAdvice advice =
+        stream.onRead(offset, length, attributes.length(), limits);
+    List<DirtyPages.CopiedRange> overlay = new ArrayList<>();
+    long stamp = writer.overlay(offset, length, overlay);
+    int done = 0;
+    if (stamp >= 0) {
+      VolumeReadAheadCache.ReadSource clean = new VolumeReadAheadCache.ReadSource(reader, stamp);
+      List<FileRange> ahead = new ArrayList<>(advice.ahead());
+      // a device has little latency, so the window simply grows to its limit
+      if (advice.isLongRun()) {
+        ahead.addAll(stream.stalled(attributes.length(), limits));
+      }
+      for (FileRange range : ahead) {
+        store.readAhead().fetch(clean, range, attributes.length());
+      }
+      done = store.readAhead().read(clean, attributes.dataVersion(), offset, dst, length);
+    }
+    if (done < length) {
+      reader.read(offset + done, dst, length - done, overlay);
+    }
+    return length;
+  }
+
+  @Override
+  public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    long at = offset;
+    while (src.hasRemaining()) {
+      int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
+      Deque<BufferPage> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
+      try {
+        for (long end = at + length; at < end; ) {
+          if (spare.isEmpty()) { // a partly filled page was flushed in the meantime
+            spare.addAll(store.buffer().acquire(1));
+          }
+          int inPage = (int) Math.min(end - at, DirtyPages.PAGE_BYTES - at % DirtyPages.PAGE_BYTES);
+          at += writePage(at, src, inPage, spare, failuresSeen);
+        }
+      } finally {
+        store.buffer().release(spare);
+      }
+    }
+  }
+
+  /**
+   * Buffers data within one page and returns the number of bytes accepted, which is lower if the
+   * volumes are nearly full.
+   */
+  private int writePage(
+      long at, ByteBuffer src, int wanted, Deque<BufferPage> spare, long failuresSeen)
+      throws IOException {
+    int needed = blocksToEarmark(at, wanted);
+    int totalNeeded = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
+    int blocks = needed == 0 ? 0 : earmark(needed, totalNeeded, addressBefore(at / BLOCK));
+    boolean taken = false;
+    try {
+      int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
+      writer.put(at, src, length, spare, blocks, failuresSeen);
+      taken = true;
+      return length;
+    } finally {
+      if (!taken && blocks > 0) {
+        writer.pool().unearmark(blocks);
+      }
+    }
+  }
+
+  /**
+   * Earmarks blocks. On ENOSPC, writes out dirty data and retries, so that volumes can be filled to
+   * the last block.
+   */
+  private int earmark(int blocks, int totalNeeded, long behind) throws IOException {
+    ReservedBlockPool pool = writer.pool();
+    try {
+      return pool.earmark(inode, blocks, totalNeeded, behind);
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOSPC || !writer.hasEarmarkedBlocks()) {
+        throw e;
+      }
+      writer.writeOut(true); // more blocks may have been earmarked than were needed
+      return pool.earmark(inode, blocks, totalNeeded, behind);
+    }
+  }
+
+  /** Returns the address of the preceding file block, or 0 if it is unallocated. */
+  private long addressBefore(long block) throws IOException {
+    if (block == 0) {
+      return 0;
+    }
+    BlockRun pending = writer.pendingAt(block - 1);
+    BlockRun before = pending.isHole() ? committed.at(block - 1) : pending;
+    return before.isHole() ? 0 : before.address();
+  }
+
+  /** Returns how many bytes of a write fit with the given number of new blocks. */
+  private int lengthFor(int blocks, long offset, int length) throws IOException {
+    int fits = length;
+    while (blocksToEarmark(offset, fits) > blocks) {
+      fits = (int) ((offset + fits - 1) / BLOCK * BLOCK - offset);
+    }
+    return fits;
+  }
+
+  /** Counts the blocks of a range that may be unallocated and are not yet earmarked. */
+  private int blocksToEarmark(long offset, int length) throws IOException {
+    committed.invalidateIfOutdated();
+    return writer.countUnwrittenHoleBlocks(
+        committed.locate(offset / BLOCK, (offset + length - 1) / BLOCK + 1).runs());
+  }
+
+  @Override
+  public void flush() throws IOException {
+    writer.flush();
+  }
+
+  @Override
+  public void drain() throws IOException {
+    flush();
+  }
+
+  @Override
+  public boolean attachToCommit(SetAttributes.Builder set) {
+    return writer.deferAttributes(set);
+  }
+
+  @Override
+  public Attributes setAttributes(SetAttributes.Builder set, AttributeSource action)
+      throws IOException {
+    boolean isOfTimes = set.hasMtime() || set.hasAtime();
+    if (!set.hasLength() && !(isDirty() && (isOfTimes || writer.hasAttributes()))) {
+      return action.get();
+    }
+    writer.lockInSession();
+    try {
+      flush();
+      if (!set.hasLength()) {
+        return action.get();
+      }
+      Attributes after = setLength(set, action);
+      changed();
+      return after;
+    } finally {
+      writer.unlock();
+    }
+  }
+
+  /** Changes the length, conditional on the file version whose tail was zeroed. */
+  private Attributes setLength(SetAttributes.Builder set, AttributeSource action)
+      throws IOException {
+    ConflictBackoff backoff = new ConflictBackoff(inode);
+    while (true) {
+      boolean zeroed = false;
+      try {
+        long version = zeroPastEof(set.getLength());
+        if (set.getLength() > 0) { // truncating to 0 never extends the file, whatever its version
+          set.setBasedOn(version);
+        }
+        zeroed = true;
+        return action.get();
+      } catch (StatusException e) {
+        if (!zeroed && e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+          // the block for the zeros was lost too; the next session reserves another
+          backoff.onConflict();
+        } else {
+          backoff.onConflict(e);
+        }
+      }
+    }
+  }
+
+  @Override
+  public Optional<Attributes> punchHole(long offset, long length) throws IOException {
+    writer.lockInSession();
+    try {
+      flush();
+      ConflictBackoff backoff = new ConflictBackoff(inode);
+      while (true) {
+        committed.invalidate();
+        BlockMapCache.FileVersion now = committed.version();
+        long end = Math.min(offset + length, now.length());
+        if (offset >= end) {
+          return Optional.empty();
+        }
+        long first = (offset + BLOCK - 1) / BLOCK;
+        long behind = end == now.length() ? (end + BLOCK - 1) / BLOCK : end / BLOCK;
+        zeroEdge(offset, Math.min(end, first * BLOCK));
+        zeroEdge(Math.max(offset, behind * BLOCK), end);
+        flush();
+        if (first >= behind) {
+          return Optional.of(store.meta().attributes(inode));
+        }
+        // The whole last block is freed, and other mounts may be appending to it past the known
+        // end.
+        BlockMapCache.FileVersion base = end == now.length() ? committed.version() : null;
+        if (base != null && base.length() != now.length()) {
+          backoff.onConflict();
+          continue;
+        }
+        try {
+          Attributes after = store.meta().punchHole(inode, first, behind - first, base);
+          changed();
+          return Optional.of(after);
+        } catch (StatusException e) {
+          backoff.onConflict(e);
+        }
+      }
+    } finally {
+      writer.unlock();
+    }
+  }
+
+  /** Zeroes the part of a block in which a hole starts or ends. */
+  private void zeroEdge(long from, long to) throws IOException {
+    if (from < to && !committed.at(from / BLOCK).isHole()) {
+      write(from, ByteBuffer.allocate((int) (to - from)));
+    }
+  }
+
+  /**
+   * Zeroes the stale bytes past the end of the file before it is extended.
+   *
+   * @return the data version in which the tail is zeroed
+   */
+  private long zeroPastEof(long newLength) throws IOException {
+    committed.invalidate();
+    BlockMapCache.FileVersion now = committed.version();
+    return newLength > now.length() ? writer.zeroPastEof(now) : now.dataVersion();
+  }
+
+  @Override
+  public void changed() {
+    writer.changed();
+  }
+
+  @Override
+  public boolean isDirty() {
+    return writer.isDirty();
+  }
+
+  @Override
+  public Attributes withUncommitted(AttributeSource source) throws StatusException {
+    return writer.withUncommitted(source);
+  }
+
+  @Override
+  public long failures() {
+    return writer.failures();
+  }
+
+  /** Releases the file's resources after its last handle is closed. */
+  void close() {
+    store.readAhead().drop(reader);
+    writer.close();
+  }
+}

@@ -1,0 +1,37 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.WallClock;
+import java.util.concurrent.Executor;
+import java.util.function.LongSupplier;
+
+/**
+ * The dependencies shared by all open files of a mount.
+ *
+ * @param pools finds the pool of reserved blocks for a file
+ * @param background runs asynchronous work
+ * @param transfers runs device writes in parallel; these otherwise block only on a lease in doubt,
+ *     or to refresh a block mapping that expired in the queue
+ * @param nanoTime the lease clock
+ */
+record VolumeIoContext(
+    VolumeMetadataClient meta,
+    VolumeDevices devices,
+    PoolLookup pools,
+    BlockMapTtl freshness,
+    WriteBuffer buffer,
+    FileDataListener listener,
+    WallClock clock,
+    Executor background,
+    Executor transfers,
+    VolumeReadAheadCache readAhead,
+    LongSupplier nanoTime) {
+  /** Finds the pool of reserved blocks for a file. */
+  @FunctionalInterface
+  interface PoolLookup {
+    ReservedBlockPool of(InodeId inode) throws StatusException;
+  }
+}

@@ -1,0 +1,187 @@
+package io.curvefs.client.file.volume;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CommitBlocks;
+import io.curvefs.proto.Discards;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.space.BlockRange;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The metaserver operations that the volume data path needs. Thread-safe; every call has a timeout.
+ */
+interface VolumeMetadataClient {
+  /** Reads chunk rows of a file, together with its inode at the same point in time. */
+  ReadReply chunks(InodeId inode, int first, int count) throws StatusException;
+
+  /** Returns the last cached attributes regardless of age, or null if there are none. */
+  @Nullable Attributes lastSeen(InodeId inode);
+
+  /** Fetches the current attributes with one request. */
+  Attributes attributes(InodeId inode) throws StatusException;
+
+  /** Returns the last known numbers of the file system's volumes. */
+  List<Integer> volumes();
+
+  /** Returns the poolset that supplies the file's blocks. */
+  String poolSetOf(InodeId inode) throws StatusException;
+
+  /** Returns a number that identifies the Raft group that supplies the file's space. */
+  int groupOf(InodeId inode) throws StatusException;
+
+  /**
+   * Blocks that a session owns until they are committed or returned, or the session ends.
+   *
+   * @param number a sequence number, higher than that of all earlier grants in the group
+   * @param scarce whether the volumes are nearly full, so that blocks not needed soon should be
+   *     returned
+   */
+  record BlockGrant(SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
+
+  /**
+   * Reserves blocks on volumes that this host can reach. Before reporting that they are full, waits
+   * briefly for a newly added volume.
+   *
+   * @param poolSet the poolset to allocate from
+   * @param blocksMin the minimum acceptable number of blocks
+   * @param afterAddress the address after which the blocks should preferably be placed; 0 for
+   *     anywhere
+   * @throws StatusException ENOSPC; SPACE_RESTS if a retry within the quarantine period may
+   *     succeed; SPACE_HELD_OPEN, see {@link #reportClosedFiles}
+   */
+  BlockGrant reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
+      throws StatusException;
+
+  /**
+   * Reserves one block like {@link #reserve}, on a best-effort basis: does not wait for new
+   * volumes.
+   */
+  BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress) throws StatusException;
+
+  /**
+   * Reports files that this mount has closed. Deleted files keep their blocks until their close is
+   * reported.
+   *
+   * @return whether any were reported, so that space may be freed shortly
+   */
+  boolean reportClosedFiles();
+
+  /**
+   * Reserves blocks for defragmenting a file: either all of them, in few ranges, or none.
+   *
+   * @param afterAddress the address after which the blocks should preferably be placed; 0 for
+   *     anywhere
+   * @throws StatusException EBUSY if a client may have the file open; ENOSPC, SPACE_RESTS and
+   *     SPACE_HELD_OPEN also if free space is too fragmented
+   */
+  BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
+      throws StatusException;
+
+  /**
+   * Returns those of the blocks that are still reserved. The caller must no longer write to them.
+   *
+   * @param numberMax the sequence number of the last grant that they can belong to. An in-doubt
+   *     commit may have consumed them, in which case they may since have been freed and granted
+   *     again
+   */
+  void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
+      throws StatusException;
+
+  /**
+   * Recovers blocks that timed-out requests reserved or failed to return, which would otherwise
+   * leak. Called periodically.
+   */
+  void resolveInDoubtRequests();
+
+  /**
+   * Makes written blocks part of a file.
+   *
+   * @param session the session that reserved the blocks, or null if no reservation is needed
+   */
+  default Attributes commit(CommitBlocks.Builder commit, @Nullable SessionId session)
+      throws StatusException {
+    return commit(commit, AttributesToCommit.NONE, session);
+  }
+
+  /**
+   * Commits blocks and changes attributes atomically.
+   *
+   * @param attributes at most the mode, owner and access time
+   */
+  Attributes commit(
+      CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
+      throws StatusException;
+
+  /**
+   * Deallocates whole blocks of a file.
+   *
+   * @param first file offset / 4 KiB
+   * @param basedOn the required file version, or null to punch unconditionally
+   * @throws StatusException CHANGED if the file's version differs
+   */
+  Attributes punchHole(
+      InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
+      throws StatusException;
+
+  /** Whether the session's lease is certainly valid now, so that it still owns its reservations. */
+  boolean isCurrent(SessionId session);
+
+  /** See {@link io.curvefs.client.meta.LockClient#requireLocksHeld}. */
+  void requireLocks(InodeId inode) throws StatusException;
+
+  /** Whether there is a session whose lease is certainly valid now. */
+  boolean hasSession();
+
+  /**
+   * Waits until the mount has a certainly valid lease, in the same session or a new one.
+   *
+   * @throws StatusException BUSY if that takes longer than the request timeout
+   */
+  void awaitSession() throws StatusException;
+
+  /**
+   * Whether the session has ended and lost its reservations. A session in doubt is neither current
+   * nor ended, and can become either.
+   */
+  boolean hasEnded(SessionId session);
+
+  /** Returns the numbers of the Raft groups. */
+  List<Integer> groups();
+
+  /**
+   * Fetches freed blocks of a Raft group, which must be discarded within a quarter of the
+   * quarantine period, measured from before this call.
+   *
+   * @param done keys from earlier responses for which no discard is in flight
+   */
+  Discards discards(int group, List<ByteString> done, int rangesMax) throws StatusException;
+
+  /** Waits while the session's lease is in doubt. */
+  default void awaitSessionResolved(SessionId session) throws StatusException {
+    if (!isCurrent(session) && !hasEnded(session)) {
+      awaitSession();
+    }
+  }
+
+  /** Checks that the session is current. Call this before using blocks that it has reserved. */
+  default void requireCurrent(SessionId session) throws StatusException {
+    if (!isCurrent(session)) {
+      throw sessionLost();
+    }
+  }
+
+  static StatusException sessionLost() {
+    return new StatusException(
+        ErrorCode.SESSION_EXPIRED,
+        "the session with the metaservers was lost: the reserved blocks no longer belong"
+            + " to this mount");
+  }
+}

@@ -1,0 +1,143 @@
+package io.curvefs.client.file.writeback;
+
+import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.object.SliceIdGenerator;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.ReadReply;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Determines from a file's metadata which blocks of an in-doubt commit were applied. */
+final class CommitReconciler {
+  private CommitReconciler() {}
+
+  /** Reads the file's current metadata from its metaserver. */
+  @FunctionalInterface
+  interface ChunkReader {
+    /** Returns the inode and the chunk, if it exists. */
+    ReadReply read(int chunk) throws StatusException;
+  }
+
+  /**
+   * The outcome for the blocks that were sent.
+   *
+   * @param committed the number of leading blocks that are committed
+   * @param inDoubt the remaining blocks that must not be committed under their current ids: a
+   *     commit of their slices may have been applied, or may still be, and the slices may since
+   *     have been garbage-collected. If the file's journal marks show that a commit was not
+   *     applied, they also reject it should it arrive late
+   */
+  record CommitOutcome(int committed, List<PendingBlock> inDoubt) {}
+
+  /**
+   * Determines the outcome by querying the file's metaserver.
+   *
+   * @param blocks the blocks in the order they were sent
+   * @throws StatusException ENOENT if the file is gone
+   */
+  static CommitOutcome of(NamespaceClient namespace, InodeId inode, List<PendingBlock> blocks)
+      throws StatusException {
+    CommitOutcome outcome = of(blocks, chunk -> namespace.meta().chunks(inode, chunk, 1));
+    // Always refresh: the file may be gone, and its length has changed if any block is committed.
+    namespace.freshAttributes(inode);
+    return outcome;
+  }
+
+  /**
+   * Determines the outcome from the file's journal marks and chunks. Blocks are committed in order,
+   * so a committed block implies all earlier ones. The file's mark for the block's journal states
+   * exactly whether the block is committed, and a file without any marks has no committed journal
+   * blocks. Otherwise the mark is missing because four other journals have committed since, or the
+   * block was written by an older version; the block is then searched for in its chunk. That search
+   * also misses a block that has since been truncated, or overwritten and compacted away.
+   */
+  static CommitOutcome of(List<PendingBlock> blocks, ChunkReader source) throws StatusException {
+    Map<Integer, List<Extent>> extentsByChunk = new HashMap<>();
+    Map<Long, Long> marks = new HashMap<>();
+    boolean unmarked = false;
+    Set<Long> doubtful = new HashSet<>();
+    int committed = 0;
+    for (int i = 0; i < blocks.size(); i++) {
+      PendingBlock block = blocks.get(i);
+      if (!isDecidedByMarks(block, marks, unmarked) && !extentsByChunk.containsKey(block.chunk)) {
+        ReadReply reply = source.read(block.chunk);
+        extentsByChunk.put(block.chunk, extents(reply, block.chunk));
+        for (JournalMark mark : reply.getInodes(0).getJournalMarksList()) {
+          marks.put(mark.getWriter(), mark.getSequence());
+        }
+        unmarked = marks.isEmpty();
+      }
+      boolean decidedByMarks = isDecidedByMarks(block, marks, unmarked);
+      if (decidedByMarks
+          ? BlockJournalState.of(block).sequence
+              <= marks.getOrDefault(BlockJournalState.of(block).writer, 0L)
+          : isReferredTo(block, extentsByChunk.getOrDefault(block.chunk, List.of()))) {
+        committed = i + 1;
+      } else if (!decidedByMarks && block.sent) {
+        doubtful.add(block.id.slice());
+      }
+    }
+    return new CommitOutcome(
+        committed,
+        blocks.subList(committed, blocks.size()).stream()
+            .filter(block -> doubtful.contains(block.id.slice()))
+            .toList());
+  }
+
+  /**
+   * Maps committed blocks to null, which removes them, and in-doubt blocks to the same data under
+   * new ids.
+   */
+  static Map<PendingBlock, @Nullable PendingBlock> replacements(
+      List<PendingBlock> blocks, CommitOutcome outcome, SliceIdGenerator fresh)
+      throws StatusException {
+    Map<PendingBlock, @Nullable PendingBlock> replacements = new LinkedHashMap<>();
+    for (PendingBlock block : blocks.subList(0, outcome.committed())) {
+      replacements.put(block, null);
+    }
+    for (PendingBlock block : outcome.inDoubt()) {
+      replacements.put(block, JournaledBlockQueue.renamed(block, fresh.next().value()));
+    }
+    return replacements;
+  }
+
+  /** Whether the marks determine if the block is committed. */
+  private static boolean isDecidedByMarks(
+      PendingBlock block, Map<Long, Long> marks, boolean unmarked) {
+    return marks.containsKey(BlockJournalState.of(block).writer)
+        || (unmarked && BlockJournalState.of(block).writer != 0);
+  }
+
+  /** Whether any of the extents references the block's data. */
+  private static boolean isReferredTo(PendingBlock block, List<Extent> committed) {
+    int from = block.extents.get(0).getSliceOffset();
+    int to = from + block.id.length();
+    for (Extent extent : committed) {
+      if (extent.getSlice() == block.id.slice()
+          && extent.getSliceOffset() < to
+          && from < extent.getSliceOffset() + extent.getLength()) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private static List<Extent> extents(ReadReply reply, int chunk) {
+    for (IndexedChunk found : reply.getChunksList()) {
+      if (found.getIndex() == chunk) {
+        return found.getChunk().getExtentsList();
+      }
+    }
+    return List.of();
+  }
+}

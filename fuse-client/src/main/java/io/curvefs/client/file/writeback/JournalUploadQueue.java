@@ -1,0 +1,614 @@
+package io.curvefs.client.file.writeback;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.time.WallClock;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.PriorityQueue;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Uploads blocks from the journal to the object store with bounded concurrency: first those that a
+ * caller is waiting for, then the oldest. A failed upload is retried for the lifetime of the mount.
+ * Only a block that can no longer be read from any source is given up: it is set aside and its file
+ * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
+ */
+final class JournalUploadQueue implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(JournalUploadQueue.class);
+
+  /** Bytes that may always be in flight, however small the upload window or the budget. */
+  static final long BYTES_MIN = 24L << 20;
+
+  /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
+  private static final long CHARGE_BYTES_MIN = BYTES_MIN / 64;
+
+  private static final Duration PAGE_WAIT_TIMEOUT = Duration.ofSeconds(30);
+  private static final int RECONCILE_THREADS = 4;
+  static final Duration PAUSE_MIN = Duration.ofMillis(500);
+  private static final long PAUSE_MILLIS_MAX = 8_000;
+
+  /** Maximum attempts to read a block whose data on disk is corrupt. */
+  private static final int DAMAGED_READS_MAX = 3;
+
+  /** Maximum attempts to read a block that fails with an I/O error; about a minute in total. */
+  private static final int FAILED_READS_MAX = 12;
+
+  /** Interval at which a persistent failure is logged again. */
+  private static final Duration LOG_INTERVAL = Duration.ofMinutes(1);
+
+  /** How long {@link #hurry} stays in effect. Waiters renew it about once a second. */
+  private static final Duration EXPEDITE_PERIOD = Duration.ofSeconds(10);
+
+  /** Maximum delay of one close or fsync when uploads lag. */
+  private static final Duration THROTTLE = Duration.ofSeconds(1);
+
+  private final Journal journal;
+  private final ObjectStore objects;
+  private final PagePool pool;
+  private final long budgetBytes;
+  private final FallbackBlockReader copies;
+  private final BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload;
+  private final WallClock clock;
+  private final Duration deadline;
+  private final ExponentialBackoff backoffMillis;
+  private final ScheduledExecutorService timer;
+  private final Thread thread;
+
+  /**
+   * Dedicated threads, because all background threads may be waiting for a reconciliation that runs
+   * here.
+   */
+  private final ExecutorService reconcileExecutor =
+      Executors.newFixedThreadPool(
+          RECONCILE_THREADS, new DefaultThreadFactory("writeback-settle", true));
+
+  /**
+   * The upload queue: awaited blocks first, then the oldest. A block that was given a new id may be
+   * queued under both; the old entry is dropped when dequeued.
+   */
+  @GuardedBy("this")
+  private final PriorityQueue<UploadTask> waiting =
+      new PriorityQueue<>(
+          Comparator.comparing((UploadTask item) -> !item.first)
+              .thenComparingLong(item -> BlockJournalState.of(item.block).sequence));
+
+  /** The number of waiters for each awaited file. */
+  @GuardedBy("this")
+  private final Map<BlockOwner, Integer> awaited = new HashMap<>();
+
+  /**
+   * Blocks that are queued, in flight or awaiting a retry, by sequence number. Excludes blocks that
+   * the journal cannot read, which must not throttle writers.
+   */
+  @GuardedBy("this")
+  private final TreeMap<Long, PendingBlock> notUploaded = new TreeMap<>();
+
+  @GuardedBy("this")
+  private long bytesInFlight;
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  @GuardedBy("this")
+  private long failures;
+
+  @GuardedBy("this")
+  private long throttled;
+
+  /** The error of the last upload attempt, or null if it succeeded. */
+  @GuardedBy("this")
+  private @Nullable String uploadFailure;
+
+  /**
+   * The error of each file whose last commit attempt failed. Successful uploads or commits of other
+   * files do not clear it.
+   */
+  @GuardedBy("this")
+  private final Map<InodeId, String> commitFailures = new LinkedHashMap<>();
+
+  @GuardedBy("this")
+  private long loggedNanos;
+
+  private volatile long lastUploadNanos = System.nanoTime();
+
+  private volatile long hurriedUntil = System.nanoTime();
+
+  /**
+   * A block to upload.
+   *
+   * @param attempts the number of failed attempts
+   * @param unread how many of the latest attempts failed because the journal could not read the
+   *     block
+   * @param first whether a caller is waiting for its file
+   */
+  private record UploadTask(
+      BlockOwner owner, PendingBlock block, int attempts, int unread, boolean first) {
+    UploadTask asFirst() {
+      return new UploadTask(owner, block, attempts, unread, true);
+    }
+  }
+
+  /** The file that owns a block. Called without any lock held. */
+  interface BlockOwner {
+    /** Whether the block still needs to be committed. */
+    boolean isWanted(PendingBlock block);
+
+    /**
+     * Reports that an upload attempt succeeded or failed. May run on an object store thread, so it
+     * must not block.
+     */
+    void uploadedFromJournal(PendingBlock block, boolean good);
+
+    /** The object store has timed out or rejected the block, which is retried. Must not block. */
+    default void uploadFailed(PendingBlock block, Throwable cause) {}
+
+    /**
+     * Checks whether the file still exists after one of its blocks could not be read from the
+     * journal. Otherwise a deletion would be noticed only at the commit.
+     */
+    void checkFileExists();
+  }
+
+  /** Other sources of a block on this host. */
+  @FunctionalInterface
+  interface FallbackBlockReader {
+    /**
+     * Reads a block.
+     *
+     * @return the data, with a reference that the caller must release
+     */
+    PagedBytes read(BlockId id) throws IOException;
+  }
+
+  /**
+   * Creates the uploader and starts its thread.
+   *
+   * @param budgetBytes the pool memory that blocks in flight may use
+   * @param copies the fallback for blocks that the journal cannot read; it may read the journal
+   *     again
+   * @param deadline the age of the oldest block at which writers are throttled
+   * @param pauseMin the initial retry delay, doubled on each retry
+   * @param timer schedules retries; runs nothing that blocks
+   */
+  JournalUploadQueue(
+      Journal journal,
+      ObjectStore objects,
+      PagePool pool,
+      long budgetBytes,
+      FallbackBlockReader copies,
+      BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
+      WallClock clock,
+      Duration deadline,
+      Duration pauseMin,
+      ScheduledExecutorService timer) {
+    this.journal = journal;
+    this.objects = objects;
+    this.pool = pool;
+    this.budgetBytes = budgetBytes;
+    this.copies = copies;
+    this.upload = upload;
+    this.clock = clock;
+    this.deadline = deadline;
+    this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
+    this.timer = timer;
+    this.thread = new DefaultThreadFactory("writeback-upload", true).newThread(this::run);
+    thread.start();
+  }
+
+  Journal journal() {
+    return journal;
+  }
+
+  /**
+   * Commits files that are still open immediately for the next few seconds, because a caller is
+   * waiting for the journal to drain.
+   */
+  void hurry() {
+    hurriedUntil = System.nanoTime() + EXPEDITE_PERIOD.toNanos();
+  }
+
+  /** Queues a block that is durable in the journal. */
+  void add(BlockOwner owner, PendingBlock block) {
+    synchronized (this) {
+      notUploaded.put(BlockJournalState.of(block).sequence, block);
+    }
+    add(new UploadTask(owner, block, 0, 0, false));
+  }
+
+  /**
+   * Uploads this file's blocks before all others until {@link #deprioritize} is called. A caller is
+   * waiting for them, possibly with a directory locked.
+   */
+  synchronized void prioritize(BlockOwner owner) {
+    awaited.merge(owner, 1, Integer::sum);
+    List<UploadTask> found = waiting.stream().filter(item -> item.owner == owner).toList();
+    waiting.removeIf(item -> item.owner == owner);
+    found.forEach(item -> waiting.add(item.asFirst()));
+  }
+
+  /** Undoes one call of {@link #prioritize}. */
+  synchronized void deprioritize(BlockOwner owner) {
+    awaited.computeIfPresent(owner, (same, count) -> count == 1 ? null : count - 1);
+  }
+
+  private synchronized void add(UploadTask item) {
+    waiting.add(awaited.containsKey(item.owner) ? item.asFirst() : item);
+    notifyAll();
+  }
+
+  private void run() {
+    try {
+      for (UploadTask item = next(); item != null; item = next()) {
+        send(item);
+      }
+    } catch (InterruptedException e) {
+      // closed
+    }
+  }
+
+  private synchronized @Nullable UploadTask next() throws InterruptedException {
+    while (!closed && !fits(waiting.peek())) {
+      wait();
+    }
+    if (closed) {
+      return null;
+    }
+    UploadTask item = waiting.remove();
+    bytesInFlight += charge(item);
+    return item;
+  }
+
+  @GuardedBy("this")
+  private boolean fits(@Nullable UploadTask item) {
+    // The store's upload window grows only while more is offered than it sends.
+    long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
+    return item != null && bytesInFlight + charge(item) <= bytesMax;
+  }
+
+  private static long charge(UploadTask item) {
+    return Math.max(CHARGE_BYTES_MIN, item.block.id.length());
+  }
+
+  private void send(UploadTask item) {
+    if (!item.owner.isWanted(item.block)) {
+      releaseBudget(item);
+      untrack(item.block);
+      return;
+    }
+    BlockId id = item.block.id;
+    PagedBytes content;
+    CompletableFuture<Void> put;
+    try {
+      content = read(id);
+    } catch (Journal.UnreadableException e) {
+      releaseBudget(item);
+      unreadable(item, e);
+      return;
+    } catch (IOException | RuntimeException e) {
+      releaseBudget(item);
+      onUploadComplete(item, e);
+      return;
+    }
+    try {
+      put = upload.apply(id, content.buffers());
+    } catch (RuntimeException e) {
+      put = CompletableFuture.failedFuture(e);
+    }
+    put.whenComplete(
+        (done, problem) -> {
+          content.release();
+          releaseBudget(item);
+          onUploadComplete(item, problem);
+        });
+  }
+
+  private PagedBytes read(BlockId id) throws IOException {
+    try {
+      return PagedBytes.fill(
+          pool,
+          id.length(),
+          PAGE_WAIT_TIMEOUT,
+          into -> {
+            if (!journal.read(id, 0, id.length(), into)) {
+              throw new IOException("block " + id + " is no longer in the journal");
+            }
+          });
+    } catch (Journal.UnreadableException e) {
+      try {
+        return copies.read(id);
+      } catch (IOException none) {
+        throw e;
+      }
+    }
+  }
+
+  /** Handles a block that the journal cannot read; the error may be transient or permanent. */
+  private void unreadable(UploadTask item, Journal.UnreadableException why) {
+    untrack(item.block);
+    int readsMax = why.isPermanent() ? DAMAGED_READS_MAX : FAILED_READS_MAX;
+    if (item.unread + 1 >= readsMax && trySetAside(item.block)) {
+      item.owner.uploadedFromJournal(item.block, true);
+      return;
+    }
+    failed(null, String.valueOf(why.getMessage()));
+    item.owner.checkFileExists();
+    scheduleRetry(item, item.unread + 1);
+    item.owner.uploadedFromJournal(item.block, false);
+  }
+
+  private boolean trySetAside(PendingBlock block) {
+    try {
+      journal.setAside(block.id);
+    } catch (IOException e) {
+      log.error("write-back: a damaged block cannot be set aside: {}", e.getMessage());
+      return false;
+    }
+    synchronized (this) {
+      uploadFailure = null; // the journal itself reports the damage
+    }
+    return true;
+  }
+
+  private synchronized void releaseBudget(UploadTask item) {
+    bytesInFlight -= charge(item);
+    notifyAll();
+  }
+
+  /**
+   * Stops tracking a block. A replacement with the same sequence number stays, because it still has
+   * to be uploaded.
+   */
+  private synchronized void untrack(PendingBlock block) {
+    notUploaded.remove(BlockJournalState.of(block).sequence, block);
+    notifyAll();
+  }
+
+  /**
+   * Handles the completion of an upload. May run on an object store thread, so it must not block.
+   */
+  private void onUploadComplete(UploadTask item, @Nullable Throwable problem) {
+    if (problem == null) {
+      untrack(item.block);
+      succeeded();
+    } else {
+      failed(null, "uploading block " + item.block.id + ": " + cause(problem).getMessage());
+      item.owner.uploadFailed(item.block, cause(problem));
+      scheduleRetry(item, 0);
+    }
+    item.owner.uploadedFromJournal(item.block, problem == null);
+  }
+
+  private void scheduleRetry(UploadTask item, int unread) {
+    long pause = backoffMillis.delay(item.attempts);
+    schedule(
+        () -> add(new UploadTask(item.owner, item.block, item.attempts + 1, unread, false)), pause);
+  }
+
+  private synchronized void succeeded() {
+    lastUploadNanos = System.nanoTime();
+    if (uploadFailure != null) {
+      log.info("write-back: uploads to the object store succeed again");
+      uploadFailure = null;
+    }
+  }
+
+  /** Records a failed commit, which will be retried. */
+  void commitFailed(InodeId inode, Throwable problem) {
+    failed(inode, "committing inode " + inode + ": " + cause(problem).getMessage());
+  }
+
+  private static Throwable cause(Throwable problem) {
+    return problem instanceof CompletionException && problem.getCause() != null
+        ? problem.getCause()
+        : problem;
+  }
+
+  /**
+   * Counts and records a failure. Logs the first one, and then one per interval.
+   *
+   * @param committed the file whose commit failed, or null if an upload failed
+   */
+  private void failed(@Nullable InodeId committed, String message) {
+    boolean shouldLog;
+    synchronized (this) {
+      failures++;
+      long now = System.nanoTime();
+      shouldLog = !closed && (failure() == null || now - loggedNanos > LOG_INTERVAL.toNanos());
+      loggedNanos = shouldLog ? now : loggedNanos;
+      if (committed == null) {
+        uploadFailure = message;
+      } else {
+        commitFailures.put(committed, message);
+      }
+    }
+    if (shouldLog) {
+      log.error(
+          "write-back: {}. {} bytes are waiting in {} and will be retried",
+          message,
+          journal.usage().bytes(),
+          journal.name());
+    }
+  }
+
+  @GuardedBy("this")
+  private @Nullable String failure() {
+    if (uploadFailure != null || commitFailures.isEmpty()) {
+      return uploadFailure;
+    }
+    return commitFailures.values().iterator().next();
+  }
+
+  /** Runs a task that reconciles in-doubt commits. The task may block only on metaservers. */
+  void reconcile(Runnable task) {
+    reconcileExecutor.execute(task);
+  }
+
+  /** Runs a reconciliation task after a delay. */
+  void reconcileLater(Runnable task) {
+    schedule(() -> reconcile(task), backoffMillis.first() * 4);
+  }
+
+  private void schedule(Runnable task, long millis) {
+    try {
+      timer.schedule(task, millis, TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException e) {
+      // The mount is shutting down; the next mount resumes the work.
+    }
+  }
+
+  /** Records that a file's blocks up to this sequence number are committed or obsolete. */
+  void done(InodeId inode, long upTo) {
+    journal.done(inode, upTo, ignored -> {});
+    synchronized (this) {
+      if (commitFailures.remove(inode) != null) {
+        log.info("write-back: the data written to inode {} is now committed or discarded", inode);
+      }
+      notifyAll();
+    }
+  }
+
+  /**
+   * Returns the time of the last successful upload or, before the first, of construction. Takes no
+   * lock.
+   */
+  long lastUploadNanos() {
+    return lastUploadNanos;
+  }
+
+  /** Delays a writer for a bounded time while uploads lag behind the deadline. */
+  void throttle() {
+    long until = System.nanoTime() + THROTTLE.toNanos();
+    boolean counted = false;
+    while (isBehind()) {
+      synchronized (this) {
+        if (!counted) {
+          throttled++;
+          counted = true;
+        }
+        long left = until - System.nanoTime();
+        if (left <= 0 || closed) {
+          return;
+        }
+        try {
+          TimeUnit.NANOSECONDS.timedWait(this, left);
+        } catch (InterruptedException e) {
+          Thread.currentThread().interrupt();
+          return;
+        }
+      }
+    }
+  }
+
+  /** Whether data written at the given time should become visible to other mounts soon. */
+  boolean isLate(Timestamp written) {
+    return hurriedUntil - System.nanoTime() > 0
+        || age(written).compareTo(deadline.dividedBy(2)) > 0;
+  }
+
+  /**
+   * Returns the {@link System#nanoTime} at which data written at the given time exceeds the
+   * deadline.
+   */
+  long lateAt(Timestamp written) {
+    return System.nanoTime() + deadline.minus(age(written)).toNanos();
+  }
+
+  /** Whether the oldest block that is not uploaded is older than the deadline. */
+  private synchronized boolean isBehind() {
+    return !notUploaded.isEmpty()
+        && age(notUploaded.firstEntry().getValue().changed).compareTo(deadline) > 0;
+  }
+
+  private Duration age(@Nullable Timestamp written) {
+    if (written == null) {
+      return Duration.ZERO;
+    }
+    Timestamp now = clock.now();
+    Duration age =
+        Duration.ofSeconds(
+            now.getSeconds() - written.getSeconds(), now.getNanos() - written.getNanos());
+    return age.isNegative() ? Duration.ZERO : age;
+  }
+
+  /**
+   * Waits until all blocks are committed.
+   *
+   * @return false on timeout
+   */
+  boolean awaitEmpty(Duration timeout) throws InterruptedException {
+    long until = System.nanoTime() + timeout.toNanos();
+    while (journal.usage().blocks() > 0) {
+      hurry();
+      long left = until - System.nanoTime();
+      if (left <= 0) {
+        return false;
+      }
+      synchronized (this) {
+        TimeUnit.NANOSECONDS.timedWait(this, Math.min(left, THROTTLE.toNanos()));
+      }
+    }
+    return true;
+  }
+
+  WriteBackUsage usage() {
+    Journal.JournalUsage usage = journal.usage();
+    Duration age = age(usage.oldest());
+    synchronized (this) {
+      return new WriteBackUsage(
+          usage.files(),
+          usage.blocks(),
+          usage.bytes(),
+          usage.storedBytes(),
+          age,
+          throttled,
+          failures,
+          journal.name(),
+          failure(),
+          usage.damaged());
+    }
+  }
+
+  /** Stops uploading. Remaining blocks stay in the journal, which the caller still owns. */
+  @Override
+  public void close() {
+    synchronized (this) {
+      closed = true;
+      notifyAll();
+    }
+    try {
+      // Do not interrupt the thread: that would close the segment it may be reading.
+      thread.join(TimeUnit.SECONDS.toMillis(10));
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    reconcileExecutor.shutdownNow();
+  }
+}

@@ -1,0 +1,507 @@
+package io.curvefs.client.file.writeback.journal;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.JournalBlock;
+import io.curvefs.proto.JournalDone;
+import io.curvefs.proto.JournalRecord;
+import io.curvefs.proto.JournalTimes;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Locale;
+import java.util.OptionalLong;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.LongSupplier;
+import java.util.random.RandomGenerator;
+import java.util.stream.LongStream;
+import java.util.zip.CRC32C;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The write-back journal: stores written data in segments on a local disk until it is committed.
+ * {@link JournalAppender} appends new records, {@link JournalRecovery} reads what an earlier mount
+ * left, and {@link SegmentLog} removes segments oldest first, so that no block outlives the record
+ * that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
+ * Thread-safe.
+ */
+public final class Journal implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(Journal.class);
+
+  private static final long SEGMENT_BYTES_MAX = 64 << 20;
+  private static final int SEGMENTS_MIN = 8;
+  private static final int COPY_BYTES = 64 << 10;
+
+  private final SegmentStore store;
+  private final WallClock clock;
+  private final long writerId;
+  private final DamagedRanges damaged;
+  private final SegmentLog segments;
+  private final JournalAppender appender;
+
+  /** Whether new blocks are accepted. False if the mount does not use write-back. */
+  private final boolean acceptsBlocks;
+
+  /** Its monitor is the journal's lock. */
+  private final JournalState state = new JournalState();
+
+  /** Blocks left by an earlier mount, until the uploader takes them over. */
+  @GuardedBy("state")
+  private List<StagedBlock> recovered;
+
+  @GuardedBy("state")
+  private long nextSequence;
+
+  @GuardedBy("state")
+  private long lastAccepted;
+
+  @GuardedBy("state")
+  private boolean closed;
+
+  /**
+   * Called when a record is durable or has failed. Runs on the journal's thread and must not block.
+   */
+  @FunctionalInterface
+  public interface AppendCallback {
+    void done(@Nullable IOException failure);
+  }
+
+  /** Thrown when a block is corrupt or cannot be read from the disk. */
+  public static final class UnreadableException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    private UnreadableException(
+        String journal, JournalState.StoredBlock stored, @Nullable IOException failure) {
+      super(
+          String.format(
+              Locale.ROOT,
+              "block %s of inode %s ('find DIR -inum %s' names the file) %s in write-back journal"
+                  + " %s, segment %016x",
+              stored.block().id(),
+              stored.block().inode(),
+              stored.block().inode(),
+              failure == null ? "is damaged" : "cannot be read (" + failure.getMessage() + ")",
+              journal,
+              stored.segment()),
+          failure);
+    }
+
+    /** Whether the failure is permanent: the read succeeded but returned different data. */
+    public boolean isPermanent() {
+      return getCause() == null;
+    }
+  }
+
+  /**
+   * Describes a block to append; its data is passed separately.
+   *
+   * @param generation the file's {@code Inode.born}; negative if unknown
+   */
+  public record NewBlock(
+      InodeId inode,
+      BlockId id,
+      int chunk,
+      List<Extent> extents,
+      long fileEnd,
+      Timestamp mtime,
+      int generation) {}
+
+  /** Like {@link #open}, with the caller's monotonic clock. */
+  Journal(
+      SegmentStore store,
+      UUID fileSystem,
+      long bytesMax,
+      boolean acceptsBlocks,
+      WallClock clock,
+      LongSupplier nanoTime,
+      RandomGenerator random,
+      Runnable progress)
+      throws IOException {
+    this.store = store;
+    this.acceptsBlocks = acceptsBlocks;
+    this.clock = clock;
+    this.writerId =
+        LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
+    this.damaged = new DamagedRanges(store, nanoTime);
+    this.segments =
+        new SegmentLog(store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN));
+    this.nextSequence =
+        new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
+    this.recovered = state.blocks();
+    this.appender =
+        new JournalAppender(store.name(), segments, state, bytesMax, nanoTime, this::cleanUp);
+    appender.start();
+  }
+
+  /**
+   * Recovers the existing segments and starts accepting records.
+   *
+   * @param store owned by the journal, unless this method throws
+   * @param bytesMax the size limit of all segments together
+   * @param acceptsBlocks whether new blocks are accepted; if false, the existing ones are only
+   *     drained
+   * @param random generates the globally unique id of this journal instance
+   * @param progress called periodically during recovery
+   * @throws IOException with a one-line message for the user if the journal belongs to another file
+   *     system, has an unknown version, or its disk has failed completely; damaged ranges alone do
+   *     not prevent opening
+   */
+  public static Journal open(
+      SegmentStore store,
+      UUID fileSystem,
+      long bytesMax,
+      boolean acceptsBlocks,
+      WallClock clock,
+      RandomGenerator random,
+      Runnable progress)
+      throws IOException {
+    return new Journal(
+        store, fileSystem, bytesMax, acceptsBlocks, clock, System::nanoTime, random, progress);
+  }
+
+  /**
+   * Returns the unfinished blocks of an earlier mount, oldest first. Later calls return an empty
+   * list.
+   */
+  public List<StagedBlock> recovered() {
+    synchronized (state) {
+      List<StagedBlock> blocks = recovered;
+      recovered = List.of();
+      return blocks;
+    }
+  }
+
+  /**
+   * Returns the id of this opening of the journal. A block is identified by this id and its
+   * sequence number, because another opening may reuse sequence numbers after the disk has lost
+   * records.
+   */
+  public long writerId() {
+    return writerId;
+  }
+
+  /**
+   * Returns the sequence number of the last block accepted since opening, durable or not, or 0 if
+   * none.
+   */
+  public long lastAccepted() {
+    synchronized (state) {
+      return lastAccepted;
+    }
+  }
+
+  // ---- appending ----
+
+  /**
+   * Appends a block, which is durable once the completion reports success.
+   *
+   * @param content the block's data; must not be modified or released before the completion is
+   *     called
+   * @return the block's sequence number; empty if the block is rejected, in which case the
+   *     completion is not called
+   */
+  public OptionalLong append(NewBlock block, List<ByteBuffer> content, AppendCallback completion) {
+    synchronized (state) {
+      if (!acceptsBlocks || !appender.admits(block)) {
+        return OptionalLong.empty();
+      }
+      JournalBlock.Builder message =
+          JournalBlock.newBuilder()
+              .setInode(block.inode().value())
+              .setChunk(block.chunk())
+              .addAllExtents(block.extents())
+              .setSlice(block.id().slice())
+              .setIndex(block.id().index())
+              .setFileEnd(block.fileEnd())
+              .setMtime(block.mtime())
+              .setStaged(clock.now())
+              .setWriter(writerId);
+      if (block.generation() >= 0) {
+        message.setBorn(block.generation());
+      }
+      JournalRecord record = JournalRecord.newBuilder().setBlock(message).build();
+      if (record.getSerializedSize() > JournalFormat.RECORD_BYTES_MAX) {
+        return OptionalLong.empty();
+      }
+      long sequence = nextSequence++;
+      StagedBlock staged = StagedBlock.of(record.getBlock(), sequence, block.id().length());
+      lastAccepted = sequence;
+      appender.add(new JournalAppender.QueuedRecord(sequence, record, staged, content, completion));
+      return OptionalLong.of(sequence);
+    }
+  }
+
+  /**
+   * Whether the next mount would find the inode's blocks after a crash. If their segments were
+   * deleted, the journal accepts no more blocks, but the existing ones can still be read and
+   * uploaded.
+   */
+  public boolean isCrashSafe(InodeId inode) {
+    List<Long> holding;
+    synchronized (state) {
+      holding = state.segmentsOf(inode);
+    }
+    if (!isDeleted() && !appender.isHanging() && holding.stream().anyMatch(this::isMissing)) {
+      if (segments.markDeleted()) {
+        log.error(
+            "write-back journal {} was deleted while in use. The {} bytes staged in it are uploaded"
+                + " now, and writes go through to the object store until the next mount. To keep it"
+                + " apart from the cache, use -o writeback_dir=DIR",
+            store.name(),
+            usage().bytes());
+      }
+    }
+    return holding.isEmpty() || !isDeleted();
+  }
+
+  private boolean isMissing(long segment) {
+    boolean exists;
+    try {
+      exists = store.exists(segment);
+    } catch (IOException e) {
+      exists = false; // the directory was deleted or replaced
+    }
+    return !exists && isNeeded(segment); // otherwise the journal removed the segment itself
+  }
+
+  /** Whether {@link #isCrashSafe} has found segments deleted. */
+  public boolean isDeleted() {
+    return segments.isDeleted();
+  }
+
+  /** Whether any of the journal's limits is more than half used. */
+  public boolean isHalfFull() {
+    return appender.isHalfFull();
+  }
+
+  /**
+   * Records the modification time that the inode's blocks so far give the file.
+   *
+   * @return a future that fails if the record cannot be made durable or the journal is full
+   */
+  public CompletableFuture<Void> appendMtime(InodeId inode, long upTo, Timestamp mtime) {
+    JournalTimes times =
+        JournalTimes.newBuilder().setInode(inode.value()).setUpTo(upTo).setMtime(mtime).build();
+    synchronized (state) {
+      if (!appender.admits(0)) {
+        return CompletableFuture.failedFuture(
+            new IOException("the journal is full or closed, or its disk is failing"));
+      }
+      CompletableFuture<Void> durable = new CompletableFuture<>();
+      add(
+          JournalRecord.newBuilder().setTimes(times),
+          failure -> {
+            if (failure == null) {
+              durable.complete(null);
+            } else {
+              durable.completeExceptionally(failure);
+            }
+          });
+      return durable;
+    }
+  }
+
+  /**
+   * Records that the inode's blocks up to this sequence number are committed or discarded.
+   *
+   * @param completion called when the record is durable
+   */
+  public void done(InodeId inode, long upTo, AppendCallback completion) {
+    JournalDone done = JournalDone.newBuilder().setInode(inode.value()).setUpTo(upTo).build();
+    synchronized (state) {
+      state.done(inode, upTo);
+      add(JournalRecord.newBuilder().setDone(done), completion);
+    }
+  }
+
+  @GuardedBy("state")
+  private void add(JournalRecord.Builder record, AppendCallback completion) {
+    appender.add(
+        new JournalAppender.QueuedRecord(
+            nextSequence++, record.build(), null, List.of(), completion));
+  }
+
+  /** Records, in memory only, that the block is uploaded under a different id. */
+  public void rename(long sequence, BlockId id, List<Extent> extents) {
+    synchronized (state) {
+      state.rename(sequence, id, extents);
+    }
+  }
+
+  /**
+   * Detects a hung disk. The blocked write cannot be cancelled, but queued records fail and no more
+   * are accepted until the disk responds again. Call about once a second, from a single thread that
+   * must not block.
+   */
+  public void watchDisk() {
+    appender.watchDisk();
+  }
+
+  // ---- reading ----
+
+  /**
+   * Reads a block's data and verifies its checksum. Fills each buffer and advances its position to
+   * its limit.
+   *
+   * @return false if the block is not, or no longer, in the journal
+   * @throws UnreadableException if the read fails or the data is corrupt
+   */
+  public boolean read(BlockId id, int offset, int length, List<ByteBuffer> into)
+      throws UnreadableException {
+    JournalState.StoredBlock stored = find(id);
+    SegmentStore.Segment segment = stored == null ? null : segments.find(stored.segment());
+    if (stored == null || segment == null) {
+      return false;
+    }
+    IOException failure = null;
+    try {
+      if (read(segment, stored, offset, length, into)) {
+        return true;
+      }
+    } catch (IOException e) {
+      failure = e;
+    }
+    if (find(id) == null) {
+      return false; // the block was finished and removed in the meantime
+    }
+    throw new UnreadableException(store.name(), stored, failure);
+  }
+
+  private JournalState.@Nullable StoredBlock find(BlockId id) {
+    synchronized (state) {
+      return state.find(id);
+    }
+  }
+
+  /** Reads a stored block. Returns false on a checksum mismatch. */
+  private static boolean read(
+      SegmentStore.Segment segment,
+      JournalState.StoredBlock stored,
+      int offset,
+      int length,
+      List<ByteBuffer> into)
+      throws IOException {
+    ByteBuffer piece = ByteBuffer.allocate(Math.min(COPY_BYTES, stored.block().id().length()));
+    List<ByteBuffer> dst = into.stream().map(ByteBuffer::duplicate).toList();
+    CRC32C crc = new CRC32C();
+    int at = 0;
+    int next = 0;
+    int blockBytes = stored.block().id().length();
+    while (at < blockBytes) {
+      piece.clear().limit(Math.min(piece.capacity(), blockBytes - at));
+      segment.read(stored.contentAt() + at, piece);
+      piece.flip();
+      crc.update(piece.duplicate());
+      int from = Math.max(offset, at);
+      int to = Math.min(offset + length, at + piece.limit());
+      while (from < to) {
+        ByteBuffer out = dst.get(next);
+        if (!out.hasRemaining()) {
+          next++;
+          continue;
+        }
+        int count = Math.min(out.remaining(), to - from);
+        out.put(piece.slice(from - at, count));
+        from += count;
+      }
+      at += piece.limit();
+    }
+    if ((int) crc.getValue() != stored.contentChecksum()) {
+      return false;
+    }
+    into.forEach(buffer -> buffer.position(buffer.limit()));
+    return true;
+  }
+
+  /**
+   * Preserves an unreadable block next to the journal, exactly as it is on disk, with a note for
+   * the operator. The block can then be removed from the journal. Idempotent.
+   *
+   * @throws IOException if the block cannot be set aside now
+   */
+  public void setAside(BlockId id) throws IOException {
+    JournalState.StoredBlock stored = find(id);
+    if (stored != null) {
+      damaged.setAside(stored);
+    }
+  }
+
+  /**
+   * The current content of the journal.
+   *
+   * @param storedBytes the size of all segments
+   * @param oldest when the oldest block was appended; null if there is none
+   * @param damaged the note for each range that was set aside
+   */
+  public record JournalUsage(
+      int files,
+      int blocks,
+      long bytes,
+      long storedBytes,
+      @Nullable Timestamp oldest,
+      List<String> damaged) {}
+
+  public JournalUsage usage() {
+    synchronized (state) {
+      StagedBlock oldest = state.oldest();
+      return new JournalUsage(
+          state.files(),
+          state.count(),
+          state.bytes(),
+          segments.storedBytes(),
+          oldest == null ? null : oldest.staged(),
+          damaged.notes());
+    }
+  }
+
+  /** Returns the journal's location, for messages. */
+  public String name() {
+    return store.name();
+  }
+
+  // ---- cleanup ----
+
+  /** Removes finished segments. Runs on the writer thread. */
+  private void cleanUp() {
+    segments.dropFinished(this::isNeeded);
+    damaged.rescanIfDue();
+  }
+
+  private boolean isNeeded(long segment) {
+    synchronized (state) {
+      return state.liveIn(segment) > 0 || damaged.holds(segment);
+    }
+  }
+
+  /**
+   * Writes the accepted records and closes the journal. Unfinished blocks remain for the next
+   * mount.
+   */
+  @Override
+  public void close() throws IOException {
+    synchronized (state) {
+      if (closed) {
+        return;
+      }
+      closed = true;
+    }
+    try {
+      if (appender.shutDown()) {
+        segments.stopAppending();
+        segments.dropFinished(this::isNeeded);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      segments.close();
+      store.close();
+    }
+  }
+}

@@ -1,0 +1,130 @@
+package io.curvefs.client.file.writeback.journal;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.JournalTimes;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The state built by applying journal records in order: the blocks that are not yet committed.
+ * Performs no I/O. Not thread-safe.
+ */
+final class JournalState {
+  /** A block and the location of its data in the journal. */
+  record StoredBlock(StagedBlock block, long segment, long contentAt, int contentChecksum) {
+    StoredBlock with(StagedBlock changed) {
+      return new StoredBlock(changed, segment, contentAt, contentChecksum);
+    }
+  }
+
+  private final NavigableMap<Long, StoredBlock> live = new TreeMap<>();
+  private final Map<InodeId, NavigableMap<Long, StoredBlock>> byInode = new HashMap<>();
+  private final Map<BlockId, Long> byId = new HashMap<>();
+  private final Map<Long, Integer> liveBySegment = new HashMap<>();
+  private long bytes;
+  private long extents;
+
+  void add(StoredBlock stored) {
+    put(stored);
+    extents += stored.block().extents().size();
+    bytes += stored.block().id().length();
+    liveBySegment.merge(stored.segment(), 1, Integer::sum);
+  }
+
+  private void put(StoredBlock stored) {
+    StagedBlock block = stored.block();
+    live.put(block.sequence(), stored);
+    byInode.computeIfAbsent(block.inode(), i -> new TreeMap<>()).put(block.sequence(), stored);
+    byId.put(block.id(), block.sequence());
+  }
+
+  /** Removes the inode's blocks up to this sequence number, which are no longer needed. */
+  void done(InodeId inode, long upTo) {
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
+    if (blocks == null) {
+      return;
+    }
+    NavigableMap<Long, StoredBlock> finished = blocks.headMap(upTo, true);
+    for (StoredBlock stored : finished.values()) {
+      live.remove(stored.block().sequence());
+      byId.remove(stored.block().id());
+      bytes -= stored.block().id().length();
+      extents -= stored.block().extents().size();
+      liveBySegment.computeIfPresent(
+          stored.segment(), (segment, count) -> count == 1 ? null : count - 1);
+    }
+    finished.clear();
+    if (blocks.isEmpty()) {
+      byInode.remove(inode);
+    }
+  }
+
+  /** Sets the modification time of the inode's blocks up to the given sequence number. */
+  void applyMtime(JournalTimes times) {
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(new InodeId(times.getInode()));
+    if (blocks != null) {
+      for (StoredBlock stored : List.copyOf(blocks.headMap(times.getUpTo(), true).values())) {
+        put(stored.with(stored.block().withMtime(times.getMtime())));
+      }
+    }
+  }
+
+  /** Changes a block's id. The number of extents must stay the same. */
+  void rename(long sequence, BlockId id, List<Extent> extents) {
+    StoredBlock stored = live.get(sequence);
+    if (stored != null) {
+      byId.remove(stored.block().id());
+      put(stored.with(stored.block().withId(id, extents)));
+    }
+  }
+
+  @Nullable StoredBlock find(BlockId id) {
+    Long sequence = byId.get(id);
+    return sequence == null ? null : live.get(sequence);
+  }
+
+  /** All blocks, oldest first. */
+  List<StagedBlock> blocks() {
+    return live.values().stream().map(StoredBlock::block).toList();
+  }
+
+  @Nullable StagedBlock oldest() {
+    return live.isEmpty() ? null : live.firstEntry().getValue().block();
+  }
+
+  /** The segments that hold blocks of the inode. */
+  List<Long> segmentsOf(InodeId inode) {
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
+    return blocks == null
+        ? List.of()
+        : blocks.values().stream().map(StoredBlock::segment).distinct().toList();
+  }
+
+  int liveIn(long segment) {
+    return liveBySegment.getOrDefault(segment, 0);
+  }
+
+  int count() {
+    return live.size();
+  }
+
+  /** Returns the number of extents in all blocks. */
+  long extents() {
+    return extents;
+  }
+
+  int files() {
+    return byInode.size();
+  }
+
+  /** Returns the data size of all blocks. */
+  long bytes() {
+    return bytes;
+  }
+}

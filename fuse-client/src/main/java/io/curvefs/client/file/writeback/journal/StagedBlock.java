@@ -1,0 +1,63 @@
+package io.curvefs.client.file.writeback.journal;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.JournalBlock;
+import io.curvefs.proto.Timestamp;
+import java.util.List;
+
+/**
+ * A block whose data is in the journal.
+ *
+ * @param writerId the random id of the journal opening that accepted the block; 0 if written by a
+ *     build without such ids
+ * @param sequence its position among all journal records; 1 or more
+ * @param chunk the index of its chunk in the file
+ * @param extents the extents that will refer to it, all in its slice
+ * @param fileEnd the file offset just after its last byte
+ * @param mtime the modification time to set on the file
+ * @param staged when it was appended to the journal
+ * @param generation the file's {@code Inode.born}; negative if unknown
+ */
+public record StagedBlock(
+    long writerId,
+    long sequence,
+    InodeId inode,
+    BlockId id,
+    int chunk,
+    List<Extent> extents,
+    long fileEnd,
+    Timestamp mtime,
+    Timestamp staged,
+    int generation) {
+  public StagedBlock {
+    extents = List.copyOf(extents);
+  }
+
+  /** Creates the block described by a journal record. */
+  static StagedBlock of(JournalBlock message, long sequence, int bytes) {
+    return new StagedBlock(
+        message.getWriter(),
+        sequence,
+        new InodeId(message.getInode()),
+        new BlockId(message.getSlice(), message.getIndex(), bytes),
+        message.getChunk(),
+        message.getExtentsList(),
+        message.getFileEnd(),
+        message.getMtime(),
+        message.getStaged(),
+        message.hasBorn() ? message.getBorn() : -1);
+  }
+
+  StagedBlock withMtime(Timestamp changed) {
+    return new StagedBlock(
+        writerId, sequence, inode, id, chunk, extents, fileEnd, changed, staged, generation);
+  }
+
+  /** Returns the same data under a different block id. */
+  StagedBlock withId(BlockId newId, List<Extent> newExtents) {
+    return new StagedBlock(
+        writerId, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, generation);
+  }
+}

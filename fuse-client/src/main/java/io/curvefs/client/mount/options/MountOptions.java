@@ -1,0 +1,205 @@
+package io.curvefs.client.mount.options;
+
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.HostPort;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The parsed {@code -o} options of a mount, as defined in {@link MountOptionCatalog}.
+ *
+ * @param diskCache the options of the disk cache
+ * @param memoryBudgetBytes the total buffer memory; this and the next three may be {@link #AUTO}
+ * @param memoryCacheBytes the size limit of the memory cache
+ * @param writeBufferBytes the limit on dirty data that is not yet in the object store
+ * @param readAheadBytes the maximum read-ahead of a sequential read
+ * @param readOnly whether changes are rejected
+ * @param noOpen whether the kernel opens files for reading without sending open requests
+ * @param passthrough whether the kernel directly reads files that are complete in the disk cache
+ * @param subDirectory the directory to mount as the root; "/" for the whole file system
+ * @param memcached whether to use the memcached cluster that the file system is bound to
+ * @param writtenToMemcached whether blocks written by this mount are stored in memcached, in
+ *     addition to blocks read
+ * @param meta the metadata timeouts and cache settings
+ * @param objectStoreMax the timeout for one object, including retries
+ * @param startMax how long startup waits for the metaservers, and for the bucket or volumes
+ * @param threads the number of threads that serve kernel requests
+ * @param allowOther whether other users may access the mount
+ * @param localLocks whether file locks apply only on this host
+ * @param acls whether ACLs are enforced
+ * @param writeback the options of the write-back journal
+ * @param passed flags passed to the kernel
+ * @param metrics the address of the Prometheus endpoint, or null for none
+ * @param accessLog the file that logs one line per kernel request, or null for none
+ * @param given the unparsed options, for use in messages
+ */
+public record MountOptions(
+    DiskCacheOptions diskCache,
+    long memoryBudgetBytes,
+    long memoryCacheBytes,
+    long writeBufferBytes,
+    long readAheadBytes,
+    boolean readOnly,
+    boolean noOpen,
+    boolean passthrough,
+    String subDirectory,
+    boolean memcached,
+    boolean writtenToMemcached,
+    MetaOptions meta,
+    Duration objectStoreMax,
+    Duration startMax,
+    int threads,
+    boolean allowOther,
+    boolean localLocks,
+    boolean acls,
+    WritebackOptions writeback,
+    List<String> passed,
+    @Nullable HostPort metrics,
+    @Nullable Path accessLog,
+    Map<String, String> given) {
+  /** A size that is derived from the host's memory, see {@link MemoryBudget}. */
+  static final long AUTO = -1;
+
+  public MountOptions {
+    passed = List.copyOf(passed);
+    given = Map.copyOf(given);
+    if (isTooSmall(memoryBudgetBytes, MountOptionCatalog.MEMORY_BUDGET)) {
+      throw new IllegalArgumentException(
+          "option memory_budget must be at least "
+              + MountOptionCatalog.MEMORY_BUDGET.minimumText());
+    }
+    if (isTooSmall(writeBufferBytes, MountOptionCatalog.WRITE_BUFFER)
+        || isTooSmall(memoryCacheBytes, MountOptionCatalog.MEMORY_CACHE)) {
+      throw new IllegalArgumentException(
+          "options write_buffer and memory_cache must be at least %s each"
+              .formatted(MountOptionCatalog.MEMORY_CACHE.minimumText()));
+    }
+    if (objectStoreMax.isZero()) {
+      throw new IllegalArgumentException("option s3_timeout must be more than 0 seconds");
+    }
+    if (readOnly && writeback.enabled()) {
+      throw new IllegalArgumentException("options ro and writeback are mutually exclusive");
+    }
+    if (noOpen && !readOnly) {
+      throw new IllegalArgumentException("option no_open needs option ro");
+    }
+    if (passthrough && (!readOnly || noOpen || diskCache.bytesMax() == 0)) {
+      throw new IllegalArgumentException(
+          "option passthrough needs option ro and a disk cache, and cannot be combined with no_open");
+    }
+    if (!subDirectory.startsWith("/")) {
+      throw new IllegalArgumentException("option subdir must begin with '/': " + subDirectory);
+    }
+  }
+
+  /**
+   * Returns the directory for persistent mount state, which no option changes: host-wide for root,
+   * per user otherwise.
+   */
+  public static Path stateDirectory(boolean privileged, Path home) {
+    return privileged ? Path.of("/var/lib/curvefs-client") : home.resolve(".local/state/curvefs");
+  }
+
+  /**
+   * Parses the argument of {@code -o}.
+   *
+   * @param text comma-separated options; empty for all defaults
+   * @param privileged whether the mounting user is root, who may allow access by other users
+   * @param home the mounting user's home directory, for the default cache location
+   * @throws IllegalArgumentException if an option is unknown or invalid; the message names it
+   */
+  public static MountOptions parse(String text, boolean privileged, Path home) {
+    Map<String, String> given = new TreeMap<>();
+    List<String> passed = new ArrayList<>();
+    for (String option : text.split(",", -1)) {
+      int equals = option.indexOf('=');
+      String name = equals < 0 ? option : option.substring(0, equals);
+      if (GenericMountOptions.PASSED.contains(option)) {
+        passed.add(option);
+      } else if (!option.isEmpty() && !GenericMountOptions.isHandledExternally(name)) {
+        given.put(name, equals < 0 ? "" : option.substring(equals + 1));
+      }
+    }
+    Path cacheDefault = privileged ? Path.of("/var/cache/curvefs") : home.resolve(".cache/curvefs");
+    DiskCacheOptions diskCache = DiskCacheOptions.from(given, cacheDefault);
+    MountOptions options =
+        new MountOptions(
+            diskCache,
+            sizeOrAuto(MountOptionCatalog.MEMORY_BUDGET, given),
+            sizeOrAuto(MountOptionCatalog.MEMORY_CACHE, given),
+            sizeOrAuto(MountOptionCatalog.WRITE_BUFFER, given),
+            sizeOrAuto(MountOptionCatalog.READ_AHEAD, given),
+            isOn(MountOptionCatalog.READ_ONLY, given),
+            isOn(MountOptionCatalog.NO_OPEN, given),
+            isOn(MountOptionCatalog.PASSTHROUGH, given),
+            MountOptionCatalog.SUBDIR.valueIn(given),
+            !isOn(MountOptionCatalog.NO_MEMCACHED, given),
+            MountOptionCatalog.MEMCACHED_POPULATE.valueIn(given),
+            new MetaOptions(
+                MountOptionCatalog.ATTR_TIMEOUT.valueIn(given),
+                MountOptionCatalog.ENTRY_TIMEOUT.valueIn(given),
+                MountOptionCatalog.NEGATIVE_TIMEOUT.valueIn(given),
+                MountOptionCatalog.OPEN_CACHE.valueIn(given),
+                MountOptionCatalog.META_TIMEOUT.valueIn(given),
+                MountOptionCatalog.KNOWN_FILES.valueIn(given),
+                !isOn(MountOptionCatalog.NO_LEASES, given),
+                MountOptionCatalog.TOKEN_FILE.isSetIn(given)
+                    ? TokenSource.of(MountOptionCatalog.TOKEN_FILE.valueIn(given))
+                    : null),
+            MountOptionCatalog.S3_TIMEOUT.valueIn(given),
+            MountOptionCatalog.MOUNT_WAIT.valueIn(given),
+            MountOptionCatalog.THREADS.valueIn(given),
+            allowOther(given, privileged),
+            isOn(MountOptionCatalog.LOCAL_LOCKS, given),
+            !isOn(MountOptionCatalog.NO_ACL, given),
+            WritebackOptions.from(
+                given, diskCache.directories().get(0), stateDirectory(privileged, home)),
+            passed,
+            MountOptionCatalog.METRICS.isSetIn(given)
+                ? MountOptionCatalog.METRICS.valueIn(given)
+                : null,
+            MountOptionCatalog.ACCESS_LOG.isSetIn(given)
+                ? MountOptionCatalog.ACCESS_LOG.valueIn(given)
+                : null,
+            given);
+    for (String name : given.keySet()) {
+      if (!MountOptionCatalog.isKnown(name)) {
+        throw new IllegalArgumentException(
+            "unknown mount option '" + name + "': see 'mount.curvefs --help'");
+      }
+    }
+    return options;
+  }
+
+  private static long sizeOrAuto(MountOption<Long> option, Map<String, String> given) {
+    return option.isSetIn(given) ? option.valueIn(given) : AUTO;
+  }
+
+  private static boolean isTooSmall(long bytes, MountOption<Long> option) {
+    return bytes != AUTO && bytes < option.minimumValue();
+  }
+
+  static boolean isOn(MountOption<Boolean> option, Map<String, String> given) {
+    return option.isSetIn(given) && option.valueIn(given);
+  }
+
+  /**
+   * Whether other users may access the mount. The default is true for root's mounts, where file
+   * permissions control access.
+   */
+  private static boolean allowOther(Map<String, String> given, boolean privileged) {
+    boolean allowed = isOn(MountOptionCatalog.ALLOW_OTHER, given);
+    boolean denied = isOn(MountOptionCatalog.NO_ALLOW_OTHER, given);
+    if (allowed && denied) {
+      throw new IllegalArgumentException(
+          "options allow_other and noallow_other are mutually exclusive");
+    }
+    return allowed || (privileged && !denied);
+  }
+}

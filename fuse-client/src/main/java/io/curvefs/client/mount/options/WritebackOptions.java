@@ -1,0 +1,50 @@
+package io.curvefs.client.mount.options;
+
+import io.curvefs.client.text.FileNameCodec;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+
+/**
+ * The options for write-back, which keeps written data on this host until it is uploaded.
+ *
+ * @param enabled whether close and fsync return once the data is in the journal; if false, only
+ *     data left by an earlier mount is uploaded
+ * @param directory the parent directory of the journals, one per file system
+ * @param bytesMax the journal's size limit on disk
+ * @param deadline the age of the oldest data at which writers are throttled
+ * @param register the directory in which this host registers its journals; see {@code
+ *     JournalRegistry}
+ */
+public record WritebackOptions(
+    boolean enabled, Path directory, long bytesMax, Duration deadline, Path register) {
+  public WritebackOptions {
+    if (bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
+      throw new IllegalArgumentException(
+          "option writeback_size must be at least "
+              + MountOptionCatalog.WRITEBACK_SIZE.minimumText());
+    }
+  }
+
+  /**
+   * Extracts the write-back options from the given mount options.
+   *
+   * @param cacheDirectory the directory that contains the journals by default
+   * @param state the state directory of the host or mounting user, which no option changes
+   * @throws IllegalArgumentException if an option is invalid; the message names it
+   */
+  static WritebackOptions from(Map<String, String> given, Path cacheDirectory, Path state) {
+    return new WritebackOptions(
+        MountOptions.isOn(MountOptionCatalog.WRITEBACK, given),
+        MountOptionCatalog.WRITEBACK_DIR.valueIn(
+            given, FileNameCodec.of(cacheDirectory.resolve("writeback"))),
+        MountOptionCatalog.WRITEBACK_SIZE.valueIn(given),
+        MountOptionCatalog.WRITEBACK_DEADLINE.valueIn(given),
+        state.resolve("journals"));
+  }
+
+  /** Returns the journal directory of one file system. */
+  public Path journalDirectory(String fileSystemUuid) {
+    return directory.resolve(fileSystemUuid);
+  }
+}

@@ -1,5 +1,0 @@
-/** Rate limiting for background work. Depends on no other package. */
-@NullMarked
-package io.curvefs.client.pace;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,65 @@
+package io.curvefs.client.throttle;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+
+/**
+ * Limits throughput in bytes per second: after a transfer, the caller sleeps until the rate is met.
+ * Idle time accrues a burst of at most a tenth of a second's worth. Thread-safe.
+ */
+public final class ByteRateLimiter {
+  private static final long NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
+  private static final long BURST_NANOS = NANOS_PER_SECOND / 10;
+
+  private final long bytesPerSecond;
+  private final LongSupplier nanoTime;
+  private final Sleeper sleeper;
+
+  /** The time at which all transfers so far conform to the rate. */
+  @GuardedBy("this")
+  private long nextFreeAt;
+
+  /** Sleeps for a given time. */
+  @FunctionalInterface
+  public interface Sleeper {
+    void sleepNanos(long nanos) throws InterruptedException;
+  }
+
+  /** Creates a limiter that uses the system clock. */
+  public static ByteRateLimiter of(long bytesPerSecond) {
+    return new ByteRateLimiter(bytesPerSecond, System::nanoTime, TimeUnit.NANOSECONDS::sleep);
+  }
+
+  /**
+   * Creates a limiter with a custom clock.
+   *
+   * @param bytesPerSecond the rate; 0 for no limit
+   * @param nanoTime the monotonic clock
+   */
+  public ByteRateLimiter(long bytesPerSecond, LongSupplier nanoTime, Sleeper sleeper) {
+    this.bytesPerSecond = bytesPerSecond;
+    this.nanoTime = nanoTime;
+    this.sleeper = sleeper;
+    this.nextFreeAt = nanoTime.getAsLong();
+  }
+
+  /** Accounts for bytes just transferred, and sleeps as long as the rate requires. */
+  public void throttle(long bytes) throws InterruptedException {
+    if (bytesPerSecond == 0 || bytes == 0) {
+      return;
+    }
+    long wait;
+    synchronized (this) {
+      long now = nanoTime.getAsLong();
+      if (nextFreeAt - (now - BURST_NANOS) < 0) {
+        nextFreeAt = now - BURST_NANOS;
+      }
+      nextFreeAt += (long) ((double) bytes / bytesPerSecond * NANOS_PER_SECOND);
+      wait = nextFreeAt - now;
+    }
+    if (wait > 0) {
+      sleeper.sleepNanos(wait);
+    }
+  }
+}

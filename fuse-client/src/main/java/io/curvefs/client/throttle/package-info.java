@@ -1,0 +1,5 @@
+/** Rate limiting for background work. Depends on no other package. */
+@NullMarked
+package io.curvefs.client.throttle;
+
+import org.jspecify.annotations.NullMarked;

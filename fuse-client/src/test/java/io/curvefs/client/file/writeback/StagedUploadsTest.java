@@ -1,0 +1,452 @@
+package io.curvefs.client.file.writeback;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.object.ChunkMap;
+import io.curvefs.client.file.object.ObjectIoContext;
+import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.object.WriteState;
+import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.StagedBlock;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.testing.LossySegments;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Collection;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.UUID;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ScheduledFuture;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Uploads from a journal to a bucket whose puts end when the test says so. */
+@Timeout(120)
+class StagedUploadsTest {
+  private static final InodeId INODE = new InodeId(5);
+  private static final int UNDER_WAY_MAX = 64;
+  private static final WallClock CLOCK = () -> Timestamp.newBuilder().setSeconds(7).build();
+
+  private final LossySegments segments = new LossySegments();
+  private final HeldPuts objects = new HeldPuts();
+  private final HandTimer timer = new HandTimer();
+  private final BlockingQueue<Runnable> background = new LinkedBlockingQueue<>();
+  private final PagePool pool = new PagePool(32 << 20);
+  private final Map<BlockId, byte[]> copies = new HashMap<>();
+  private Journal journal;
+  private JournalUploadQueue uploads;
+  private ObjectIoContext store;
+  private WriteState state;
+  private JournaledBlockUploader commits;
+
+  /** Puts that wait for the test. */
+  private static final class HeldPuts implements ObjectStore {
+    record Put(String key, CompletableFuture<Void> end) {}
+
+    final BlockingQueue<Put> puts = new LinkedBlockingQueue<>();
+
+    volatile long windowBytes;
+
+    @Override
+    public long uploadWindowBytes() {
+      return windowBytes;
+    }
+
+    Put await() throws InterruptedException {
+      Put put = puts.poll(10, TimeUnit.SECONDS);
+      assertThat(put).as("a put").isNotNull();
+      return put;
+    }
+
+    @Override
+    public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+      Put put = new Put(key, new CompletableFuture<>());
+      puts.add(put);
+      return put.end;
+    }
+
+    @Override
+    public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into) {
+      throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public void delete(Collection<String> keys) {}
+
+    @Override
+    public ObjectListPage list(String prefix, String startAfter, int limit) {
+      throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public ObjectStoreMetrics metrics() {
+      throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public void close() {}
+  }
+
+  /** Time that passes by hand. */
+  private static final class HandTimer extends ScheduledThreadPoolExecutor {
+    final BlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
+
+    HandTimer() {
+      super(1);
+    }
+
+    @Override
+    public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
+      tasks.add(task);
+      return null;
+    }
+  }
+
+  @BeforeEach
+  void open() throws IOException {
+    journal =
+        Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, new Random(1), () -> {});
+    uploads =
+        new JournalUploadQueue(
+            journal,
+            objects,
+            pool,
+            4 * JournalUploadQueue.BYTES_MIN,
+            this::copy,
+            (id, content) -> objects.put(Long.toString(id.slice()), content),
+            CLOCK,
+            Duration.ofSeconds(30),
+            JournalUploadQueue.PAUSE_MIN,
+            timer);
+    WriteBuffer buffer = new WriteBuffer(new PagePool(1 << 20), 1 << 20);
+    store =
+        new ObjectIoContext(
+            null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
+    state = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
+    commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    uploads.close();
+    journal.close();
+    timer.shutdownNow();
+  }
+
+  private PagedBytes copy(BlockId id) throws IOException {
+    byte[] bytes = copies.get(id);
+    if (bytes == null) {
+      throw new IOException("nowhere else");
+    }
+    return PagedBytes.fill(pool, bytes.length, Duration.ZERO, into -> into.get(0).put(bytes));
+  }
+
+  /** A block of {@link #INODE} that is safe in the journal, and not handed on. */
+  private PendingBlock staged(long slice) {
+    byte[] bytes = {1, 2, 3, (byte) slice};
+    BlockId id = new BlockId(slice, 0, bytes.length);
+    List<Extent> extents =
+        List.of(
+            Extent.newBuilder()
+                .setLength(bytes.length)
+                .setSlice(slice)
+                .setSliceLength(bytes.length)
+                .build());
+    CompletableFuture<Void> safe = new CompletableFuture<>();
+    long sequence =
+        journal
+            .append(
+                new Journal.NewBlock(INODE, id, 0, extents, bytes.length, CLOCK.now(), 0),
+                List.of(ByteBuffer.wrap(bytes)),
+                failure -> safe.complete(null))
+            .orElseThrow();
+    safe.join();
+    PendingBlock block =
+        JournaledBlockQueue.of(
+            new StagedBlock(
+                journal.writerId(),
+                sequence,
+                INODE,
+                id,
+                0,
+                extents,
+                bytes.length,
+                CLOCK.now(),
+                CLOCK.now(),
+                0));
+    synchronized (commits.state) {
+      commits.state.pending.add(block);
+      commits.staged.close();
+    }
+    return block;
+  }
+
+  private static void fail(HeldPuts.Put put) {
+    put.end().completeExceptionally(new IOException("injected"));
+  }
+
+  @Test
+  void a_block_with_a_new_name_is_uploaded_although_the_old_one_was_to_be_tried_again()
+      throws Exception {
+    PendingBlock old = staged(1);
+    uploads.add(commits, old);
+    fail(objects.await());
+    Runnable again = timer.tasks.take();
+    Map<Long, HeldPuts.Put> underWay = new HashMap<>();
+    for (long slice = 2; slice < 2 + UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+      underWay.put(slice, objects.await());
+    }
+    PendingBlock renamed = JournaledBlockQueue.renamed(old, 100);
+    synchronized (commits.state) {
+      commits.staged.replace(Map.of(old, renamed));
+    }
+    journal.rename(BlockJournalState.of(renamed).sequence, renamed.id, renamed.extents);
+    uploads.add(commits, renamed);
+    again.run();
+    underWay.values().forEach(put -> put.end().complete(null));
+    assertThat(objects.await().key()).isEqualTo("100");
+  }
+
+  @Test
+  void uploads_in_flight_follow_the_window_of_the_store_within_the_budget() throws Exception {
+    objects.windowBytes = JournalUploadQueue.BYTES_MIN;
+    for (long slice = 1; slice <= 5 * UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+    }
+    HeldPuts.Put first = awaitExactly(2 * UNDER_WAY_MAX);
+
+    objects.windowBytes = 1L << 30;
+    first.end().complete(null);
+    awaitExactly(2 * UNDER_WAY_MAX + 1);
+  }
+
+  /** Returns the first of the puts. */
+  private HeldPuts.Put awaitExactly(int count) throws InterruptedException {
+    HeldPuts.Put first = objects.await();
+    for (int i = 1; i < count; i++) {
+      objects.await();
+    }
+    assertThat(objects.puts.poll(100, TimeUnit.MILLISECONDS)).as("a further put").isNull();
+    return first;
+  }
+
+  @Test
+  void what_was_written_first_is_uploaded_first() throws Exception {
+    Deque<HeldPuts.Put> underWay = new ArrayDeque<>();
+    for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+      underWay.add(objects.await());
+    }
+    List<PendingBlock> waiting = List.of(staged(101), staged(102), staged(103));
+    for (int next : new int[] {2, 0, 1}) {
+      uploads.add(commits, waiting.get(next));
+    }
+    for (String oldest : List.of("101", "102", "103")) {
+      underWay.remove().end().complete(null);
+      assertThat(objects.await().key()).isEqualTo(oldest);
+    }
+  }
+
+  @Test
+  void what_somebody_waits_for_is_uploaded_before_what_is_older() throws Exception {
+    Deque<HeldPuts.Put> underWay = new ArrayDeque<>();
+    for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+      underWay.add(objects.await());
+    }
+    WriteState otherState = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
+    JournaledBlockUploader other =
+        new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
+    uploads.add(commits, staged(101));
+    List<PendingBlock> awaited = List.of(staged(102), staged(103), staged(104));
+    synchronized (otherState) {
+      awaited.forEach(otherState.pending::add);
+    }
+    uploads.add(other, awaited.get(0));
+    uploads.prioritize(other);
+    uploads.add(other, awaited.get(1)); // it was on its way to the journal
+    uploads.deprioritize(other);
+    uploads.add(other, awaited.get(2));
+    for (String next : List.of("102", "103", "101", "104")) {
+      underWay.remove().end().complete(null);
+      assertThat(objects.await().key()).isEqualTo(next);
+    }
+  }
+
+  @Test
+  void that_a_file_cannot_be_committed_is_told_although_others_are_uploaded() throws Exception {
+    uploads.commitFailed(INODE, new IOException("no such shard"));
+    PendingBlock block = staged(1);
+    uploads.add(commits, block);
+    objects.await().end().complete(null);
+    synchronized (state) {
+      while (!block.uploaded) {
+        state.wait();
+      }
+    }
+    assertThat(uploads.usage().failure()).contains("committing inode 5", "no such shard");
+  }
+
+  @Test
+  void bytes_that_the_journals_disk_has_changed_are_told_of_with_file_block_and_remedy()
+      throws Exception {
+    PendingBlock block = staged(1);
+    segments.flip(1, segments.forcedBytes(1) - 1);
+    uploads.add(commits, block);
+    timer.tasks.take();
+    assertThat(uploads.usage().failure())
+        .contains("inode 5", "block " + block.id, "damaged", "-inum 5");
+    assertThat(objects.puts).isEmpty();
+  }
+
+  @Test
+  void what_the_journals_disk_has_changed_is_uploaded_from_the_cache() throws Exception {
+    PendingBlock block = staged(1);
+    segments.flip(1, segments.forcedBytes(1) - 1);
+    copies.put(block.id, new byte[] {1, 2, 3, 1});
+    uploads.add(commits, block);
+    assertThat(objects.await().key()).isEqualTo("1");
+    assertThat(uploads.usage().damaged()).isEmpty();
+  }
+
+  @Test
+  void what_nobody_can_read_any_more_is_set_aside_and_holds_up_nothing() throws Exception {
+    PendingBlock damaged = staged(1);
+    segments.flip(1, segments.forcedBytes(1) - 1);
+    PendingBlock whole = staged(2);
+    uploads.add(commits, damaged);
+    uploads.add(commits, whole);
+    objects.await().end().complete(null);
+    for (int i = 0; i < 2; i++) {
+      assertThat(uploads.usage().damaged()).as("the disk may do better").isEmpty();
+      timer.tasks.take().run();
+    }
+    synchronized (commits.state) {
+      while (!damaged.uploaded || !whole.uploaded) {
+        commits.state.wait();
+      }
+      assertThat(commits.bucket.isCommitDue() || commits.state.commitQueued)
+          .as("a commit")
+          .isTrue();
+    }
+    assertThat(uploads.usage().failure()).isNull();
+    assertThat(uploads.usage().damaged()).hasSize(1);
+    assertThat(uploads.usage().damaged().get(0)).contains("bytes 0 to 4 of inode 5", "-inum 5");
+    assertThat(timer.tasks).isEmpty();
+  }
+
+  @Test
+  void what_cannot_be_set_aside_stays_in_the_journal() throws Exception {
+    PendingBlock damaged = staged(1);
+    segments.flip(1, segments.forcedBytes(1) - 1);
+    segments.fail(true);
+    uploads.add(commits, damaged);
+    for (int i = 0; i < 5; i++) {
+      timer.tasks.take().run();
+    }
+    timer.tasks.take();
+    assertThat(damaged.uploaded).isFalse();
+    assertThat(uploads.usage().blocks()).isEqualTo(1);
+    segments.fail(false);
+  }
+
+  @Test
+  void what_is_uploaded_while_the_file_is_emptied_is_committed_afterwards() throws Exception {
+    staged(1);
+    commits.change(
+        SetAttributes.newBuilder().setLength(0),
+        () -> {
+          commits.uploadedFromJournal(staged(2), true);
+          return new Attributes(
+              INODE,
+              FileType.REGULAR,
+              0644,
+              0,
+              0,
+              1,
+              0,
+              0,
+              0,
+              0,
+              0,
+              0,
+              0,
+              0,
+              null,
+              0,
+              0,
+              0,
+              0,
+              "",
+              0,
+              InodeExtras.getDefaultInstance());
+        });
+    assertThat(background).as("commits that were begun").hasSize(1);
+  }
+
+  @Test
+  void what_is_uploaded_while_a_commit_is_in_doubt_is_committed_afterwards() throws Exception {
+    synchronized (commits.state) {
+      commits.commitInDoubt = true;
+    }
+    commits.uploadedFromJournal(staged(1), true);
+    assertThat(background).as("commits that were begun in doubt").isEmpty();
+    commits.applyReconciliation(Map.of(), 0);
+    assertThat(background).as("commits that were begun").hasSize(1);
+  }
+
+  @Test
+  void what_settles_a_commit_does_not_wait_behind_those_who_wait_for_it() throws Exception {
+    CountDownLatch settled = new CountDownLatch(1);
+    uploads.reconcileLater(settled::countDown);
+    timer.tasks.take().run();
+    assertThat(settled.await(60, TimeUnit.SECONDS)).as("while the background is busy").isTrue();
+  }
+
+  @Test
+  void who_waits_for_its_turn_is_stuck_only_when_nothing_of_any_file_is_uploaded() {
+    PendingBlock block = staged(1);
+    long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
+    synchronized (commits.state) {
+      assertThat(commits.bucket.stallDeadline(longAgo) - System.nanoTime()).isPositive();
+      BlockJournalState.of(block).uploadFailed = true;
+      assertThat(commits.bucket.stallDeadline(longAgo)).as("has had its turn").isEqualTo(longAgo);
+      BlockJournalState.of(block).uploadFailed = false;
+      block.uploaded = true;
+      assertThat(commits.bucket.stallDeadline(longAgo)).as("uploaded").isEqualTo(longAgo);
+      block.uploaded = false;
+      commits.state.committing = true;
+      assertThat(commits.bucket.stallDeadline(longAgo))
+          .as("waits for a metaserver")
+          .isEqualTo(longAgo);
+    }
+  }
+}

@@ -1,0 +1,292 @@
+package io.curvefs.metaserver.auth;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.membership.HeartbeatCredentials;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.MetaServerConfig;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.SignedGrant;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.auth.TlsContext;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Holds this server's copy of the cluster key and the current stage of authentication enforcement.
+ * Thread-safe.
+ */
+public final class ClusterKeyStore implements HeartbeatCredentials {
+  private static final Logger log = LoggerFactory.getLogger(ClusterKeyStore.class);
+  private final DataDirectory directory;
+  private final MetaServerConfig config;
+  private final WallClock clock;
+  private final SecureRandom random;
+
+  /** The credentials that this server presents to the other servers. */
+  private final ClientCredentials credentials = ClientCredentials.none();
+
+  private volatile KeptKey stored;
+  private volatile Set<Long> revoked;
+  private volatile @Nullable Grant ownToken;
+
+  @GuardedBy("this")
+  private @Nullable TlsContext tls;
+
+  public ClusterKeyStore(
+      DataDirectory directory, MetaServerConfig config, WallClock clock, SecureRandom random)
+      throws IOException {
+    this.directory = directory;
+    this.config = config;
+    this.clock = clock;
+    this.random = random;
+    this.stored = directory.key();
+    this.revoked = Set.copyOf(stored.getRevokedList());
+  }
+
+  Closure authStage() {
+    return stored.getClosure();
+  }
+
+  /** Returns the key state in the form that another server should store. */
+  KeptKey forOthers() {
+    return stored.toBuilder().clearAwaited().build();
+  }
+
+  @Override
+  public @Nullable ClusterKey key() {
+    KeptKey now = stored;
+    return now.getClosureValue() >= Closure.CLOSURE_CLOSING_VALUE
+        ? new ClusterKey(now.getKey())
+        : null;
+  }
+
+  public ClientCredentials credentials() {
+    return credentials;
+  }
+
+  public RaftPeerAuthenticator peerAuthenticator() {
+    return new RaftPeerAuthenticator(this::authStage, this::tls);
+  }
+
+  /**
+   * Returns the TLS context. Without a cluster key it uses a throwaway key, which authenticates
+   * nothing but encrypts the transfer of the real one.
+   */
+  synchronized TlsContext tls() {
+    if (tls == null) {
+      tls =
+          TlsContext.of(
+              stored.hasKey() ? new ClusterKey(stored.getKey()) : ClusterKey.generate(random));
+    }
+    return tls;
+  }
+
+  /** Generates the key of a new cluster, which the other servers of {@code --peers} then fetch. */
+  void generateKey() throws IOException {
+    List<Integer> others =
+        config.peers().keySet().stream()
+            .filter(id -> !id.equals(config.id()))
+            .map(ServerId::value)
+            .toList();
+    store(
+        enforcedKey(ClusterKey.generate(random).material()).toBuilder()
+            .addAllAwaited(others)
+            .build());
+  }
+
+  public static KeptKey enforcedKey(KeyMaterial key) {
+    return KeptKey.newBuilder().setKey(key).setClosure(Closure.CLOSURE_CLOSED).build();
+  }
+
+  /** Stores the key state, unconditionally replacing the previous one. */
+  public synchronized void store(KeptKey next) throws IOException {
+    directory.saveKey(next);
+    if (!next.getKey().equals(stored.getKey())) {
+      tls = null;
+    }
+    stored = next;
+    revoked = Set.copyOf(next.getRevokedList());
+  }
+
+  /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
+  synchronized void advance(KeptKey step) throws IOException {
+    if (!step.hasKey() || step.getClosure() == Closure.UNRECOGNIZED) {
+      throw new StatusException(ErrorCode.BAD_REQUEST);
+    }
+    if (stored.hasKey() && !stored.getKey().equals(step.getKey())) {
+      throw new StatusException(
+          ErrorCode.WRONG_STATE,
+          "metaserver "
+              + config.id()
+              + " has a different cluster key: is 'curvefs cluster enable-auth' running elsewhere?");
+    }
+    if (step.getClosureValue() > stored.getClosureValue()) {
+      // validates the key before it is stored
+      TlsContext next = TlsContext.of(new ClusterKey(step.getKey()));
+      store(stored.toBuilder().setKey(step.getKey()).setClosure(step.getClosure()).build());
+      tls = next;
+      activate();
+    }
+  }
+
+  /**
+   * Starts using the key as the current stage requires, and warns if unauthenticated clients are
+   * accepted.
+   */
+  public synchronized void activate() {
+    ClusterKey key = key();
+    if (key != null) {
+      credentials.adopt(
+          key.issue(Grant.newBuilder().setServer(config.id().value()).build(), List.of()));
+      if (ownToken == null) {
+        ownToken = saveOwnToken(key);
+      }
+    }
+    switch (authStage()) {
+      case CLOSURE_OPEN ->
+          log.warn(
+              "authentication is disabled: anyone who can reach this cluster's ports can"
+                  + " access its files and bucket credentials. 'curvefs cluster enable-auth' enables"
+                  + " it without downtime");
+      case CLOSURE_KEYED, CLOSURE_CLOSING ->
+          log.warn(
+              "authentication is not enforced until 'curvefs cluster enable-auth' has finished");
+      case CLOSURE_CLOSED, UNRECOGNIZED ->
+          log.info("authentication is enabled: clients need a token");
+    }
+  }
+
+  /**
+   * Saves an admin token on this host, so that a cluster never loses its last admin. A metaserver's
+   * operator has full access anyway.
+   */
+  private @Nullable Grant saveOwnToken(ClusterKey key) {
+    Path named = config.access().tokenFile();
+    Path file =
+        named != null
+            ? named
+            : Keyring.ofThisUser().fileFor("cluster-" + key + "-metaserver-" + config.id());
+    for (Path place : List.of(file, config.dataDirectory().resolve("admin.token"))) {
+      try {
+        Grant grant = saveOwnToken(key, place);
+        log.info("an admin token is in {}", place);
+        return grant;
+      } catch (IOException e) {
+        log.warn(
+            "cannot save a token in {} ({}): choose another file with --token-file",
+            place,
+            e.toString());
+      }
+    }
+    return null;
+  }
+
+  private Grant saveOwnToken(ClusterKey key, Path file) throws IOException {
+    for (AccessToken token : Keyring.readValid(file)) {
+      if (key.hasSigned(token.content().getSigned())
+          && GrantChecks.isAdmin(token.grant())
+          && problem(token.grant()) == null) {
+        return token.grant();
+      }
+    }
+    Grant grant = Grant.newBuilder().setId(AccessToken.randomId(random)).build();
+    List<String> servers =
+        config.peers().values().stream().map(HostPort::toString).sorted().toList();
+    Keyring.append(
+        file,
+        key.issue(grant, servers),
+        "for admins, by metaserver " + config.id() + " at " + config.listen());
+    return grant;
+  }
+
+  @Override
+  public Optional<Grant> ownToken() {
+    return Optional.ofNullable(ownToken);
+  }
+
+  /**
+   * Returns the grant of the first valid token.
+   *
+   * @throws StatusException BAD_TOKEN with the first token's problem if none is valid
+   */
+  Grant authenticate(List<SignedGrant> tokens) throws StatusException {
+    KeptKey now = stored;
+    List<Grant> ours =
+        tokens.stream()
+            .filter(token -> now.hasKey() && new ClusterKey(now.getKey()).hasSigned(token))
+            .map(AccessToken::grant)
+            .toList();
+    if (ours.isEmpty()) {
+      throw refusal("the token was not issued by this cluster");
+    }
+    Grant best =
+        ours.stream().filter(grant -> problem(grant) == null).findFirst().orElse(ours.get(0));
+    requireValid(best);
+    return best;
+  }
+
+  void requireValid(Grant grant) throws StatusException {
+    String problem = problem(grant);
+    if (problem != null) {
+      throw refusal(GrantChecks.name(grant) + problem);
+    }
+  }
+
+  private @Nullable String problem(Grant grant) {
+    if (revoked.contains(grant.getId())) {
+      return " was revoked";
+    }
+    return GrantChecks.hasExpired(grant, clock.now().getSeconds())
+        ? " has expired (at " + Instant.ofEpochSecond(grant.getExpires()) + ")"
+        : null;
+  }
+
+  private static StatusException refusal(String why) {
+    return new StatusException(
+        ErrorCode.BAD_TOKEN,
+        why + ": an admin can create a new one with 'curvefs cluster token create'");
+  }
+
+  @Override
+  public synchronized void revoke(List<Long> ids) throws IOException {
+    List<Long> newIds = ids.stream().filter(id -> !revoked.contains(id)).toList();
+    if (!newIds.isEmpty()) {
+      store(stored.toBuilder().addAllRevoked(newIds).build());
+      newIds.forEach(id -> log.info("token {} is revoked", AccessToken.idText(id)));
+    }
+  }
+
+  boolean awaits(int server) {
+    return stored.getAwaitedList().contains(server);
+  }
+
+  /**
+   * Records that a server has proved that it has the key, so the key is no longer given to callers
+   * that claim its ID.
+   */
+  synchronized void confirmKeyReceived(int server) throws IOException {
+    List<Integer> others = stored.getAwaitedList().stream().filter(id -> id != server).toList();
+    store(stored.toBuilder().clearAwaited().addAllAwaited(others).build());
+  }
+}

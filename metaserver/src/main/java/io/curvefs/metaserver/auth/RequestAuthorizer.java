@@ -1,0 +1,264 @@
+package io.curvefs.metaserver.auth;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.membership.HeartbeatSender;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.EnterReply;
+import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Target;
+import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.rpc.ConnectionAcceptor;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcHandler;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLEngine;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Authorizes each request by its connection's token, before parsing it where possible. The
+ * coordinator authorizes its own requests against its tables. Thread-safe.
+ *
+ * @param peers the servers of {@code --peers}
+ * @param heartbeats looks up the file system of a session
+ * @param blockingExecutor the executor for work that blocks on disk I/O or DNS
+ */
+public record RequestAuthorizer(
+    ClusterKeyStore keys,
+    Map<ServerId, HostPort> peers,
+    HeartbeatSender heartbeats,
+    Executor blockingExecutor,
+    RpcHandler delegate)
+    implements ConnectionAcceptor {
+  private static final Logger log = LoggerFactory.getLogger(RequestAuthorizer.class);
+
+  @Override
+  public SSLEngine tls() {
+    return keys.tls().server(false);
+  }
+
+  @Override
+  public ConnectionHandler accept(InetAddress from, boolean hasTls) {
+    return new ConnectionAuthorizer(from, hasTls);
+  }
+
+  private static StatusException authenticationRequired() {
+    return new StatusException(
+        ErrorCode.NO_TOKEN,
+        "authentication required: create a token ('curvefs cluster token create'), and"
+            + " upgrade clients that do not support tokens");
+  }
+
+  private final class ConnectionAuthorizer implements ConnectionHandler {
+    private final InetAddress from;
+    private final boolean hasTls;
+
+    /** The caller's identity, which has no grant until the connection has authenticated. */
+    private Asker caller;
+
+    /** The last session that this connection was verified to be allowed to use. */
+    private volatile int session;
+
+    ConnectionAuthorizer(InetAddress from, boolean hasTls) {
+      this.from = from;
+      this.hasTls = hasTls;
+      this.caller = Asker.newBuilder().setAddress(from.getHostAddress()).build();
+    }
+
+    @Override
+    public void authorize(RpcMethod method) throws StatusException {
+      if (method != RpcMethod.ENTER && method != RpcMethod.KEY) {
+        requireAuthenticated();
+      } else if (!hasTls) {
+        throw authenticationRequired();
+      }
+    }
+
+    private void requireAuthenticated() throws StatusException {
+      if (caller.hasGrant()) {
+        keys.requireValid(caller.getGrant());
+      } else if (keys.authStage() == Closure.CLOSURE_CLOSED) {
+        throw authenticationRequired();
+      }
+    }
+
+    @Override
+    public CompletableFuture<? extends MessageLite> handle(
+        RpcMethod method, MessageLite request, Deadline deadline) {
+      try {
+        return authorizeAndHandle(method, request, deadline);
+      } catch (StatusException e) {
+        return CompletableFuture.failedFuture(e);
+      }
+    }
+
+    private CompletableFuture<? extends MessageLite> authorizeAndHandle(
+        RpcMethod method, MessageLite request, Deadline deadline) throws StatusException {
+      Grant grant = caller.getGrant();
+      return switch (method) {
+        case ENTER -> authenticate((EnterRequest) request);
+        case KEY -> key((KeyRequest) request);
+        case COORDINATE ->
+            delegate.handle(
+                method,
+                ((CoordinateRequest) request).toBuilder().setAsker(caller).build(),
+                deadline);
+        case READ ->
+            authorizeTarget(((ReadRequest) request).getTarget(), method, request, deadline);
+        case KEEP_OPEN ->
+            authorizeTarget(((KeepOpenRequest) request).getTarget(), method, request, deadline);
+        case MUTATE -> {
+          MutateRequest mutate = (MutateRequest) request;
+          boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers take locks too
+          if (grant.getReadOnly() && !locks) {
+            throw new StatusException(ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only");
+          }
+          yield authorizeTarget(mutate.getTarget(), method, request, deadline);
+        }
+        case STATS -> delegate.handle(method, request, deadline);
+        case HELLO -> {
+          if (((HelloRequest) request).hasServer()) {
+            requireAdmin();
+          }
+          yield delegate.handle(method, request, deadline);
+        }
+        case PARTICIPATE, STEER, BACKUP -> {
+          requireAdmin();
+          yield delegate.handle(method, request, deadline);
+        }
+      };
+    }
+
+    private void requireAdmin() throws StatusException {
+      if (!GrantChecks.isAdmin(caller.getGrant())) {
+        throw GrantChecks.permissionDenied(caller.getGrant());
+      }
+    }
+
+    /**
+     * Authorizes a request's target: the token must cover both the file system and the session that
+     * the request names.
+     */
+    private CompletableFuture<? extends MessageLite> authorizeTarget(
+        Target target, RpcMethod method, MessageLite request, Deadline deadline)
+        throws StatusException {
+      Grant grant = caller.getGrant();
+      if (!GrantChecks.covers(grant, target.getFileSystem())) {
+        throw GrantChecks.permissionDenied(grant);
+      }
+      int named = target.getSession();
+      if (named == 0 || named == session || GrantChecks.isAdmin(grant)) {
+        return delegate.handle(method, request, deadline);
+      }
+      return heartbeats
+          .findSession(named)
+          .<MessageLite>thenCompose(
+              found -> {
+                if (found.isEmpty()) {
+                  return RpcErrors.failedWith(
+                      ErrorCode.SESSION_EXPIRED, "session " + named + " has expired");
+                }
+                if (!GrantChecks.mayUse(
+                    grant, found.get().getFileSystem(), found.get().getReadOnly())) {
+                  return RpcErrors.failed(GrantChecks.permissionDenied(grant));
+                }
+                session = named;
+                return delegate
+                    .handle(method, request, deadline)
+                    .thenApply(MessageLite.class::cast);
+              });
+    }
+
+    private CompletableFuture<EnterReply> authenticate(EnterRequest request)
+        throws StatusException {
+      Grant grant = keys.authenticate(request.getTokensList());
+      caller = caller.toBuilder().setGrant(grant).build();
+      session = 0;
+      if (!keys.awaits(grant.getServer())) {
+        return CompletableFuture.completedFuture(EnterReply.getDefaultInstance());
+      }
+      return runBlocking(
+          () -> {
+            keys.confirmKeyReceived(grant.getServer());
+            return EnterReply.getDefaultInstance();
+          });
+    }
+
+    private CompletableFuture<KeyReply> key(KeyRequest request) throws StatusException {
+      if (request.getFounder() != 0) {
+        return runBlocking(() -> keyForInitialServer(request.getFounder()));
+      }
+      requireAuthenticated();
+      requireAdmin();
+      return runBlocking(
+          () -> {
+            if (request.hasPut()) {
+              keys.advance(request.getPut());
+            }
+            return KeyReply.newBuilder().setKept(keys.forOthers()).build();
+          });
+    }
+
+    /**
+     * Sends the cluster key to an initial server. It is verified only by its address, which is all
+     * that the initial servers know about each other.
+     */
+    private KeyReply keyForInitialServer(int server) throws IOException {
+      HostPort named = keys.awaits(server) ? peers.get(new ServerId(server)) : null;
+      if (named == null) {
+        throw authenticationRequired();
+      }
+      if (Stream.of(InetAddress.getAllByName(named.host())).noneMatch(this::isFrom)) {
+        log.warn(
+            "{} requested the cluster key as metaserver {}, but --peers lists that server at"
+                + " {}: it needs a token",
+            from.getHostAddress(),
+            server,
+            named);
+        throw authenticationRequired();
+      }
+      log.info("sending the cluster key to metaserver {} at {}", server, from.getHostAddress());
+      return KeyReply.newBuilder().setKept(keys.forOthers()).build();
+    }
+
+    private boolean isFrom(InetAddress address) {
+      return address.equals(from)
+          || (from.isLoopbackAddress()
+              && (address.isLoopbackAddress() || address.isAnyLocalAddress()));
+    }
+
+    private <T> CompletableFuture<T> runBlocking(Callable<T> work) {
+      return CompletableFuture.supplyAsync(
+          () -> {
+            try {
+              return work.call();
+            } catch (Exception e) {
+              throw new CompletionException(e);
+            }
+          },
+          blockingExecutor);
+    }
+  }
+}

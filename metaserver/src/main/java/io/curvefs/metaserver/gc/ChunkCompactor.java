@@ -1,0 +1,213 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.SliceId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.objectstore.SliceCopier;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.proto.ReserveSlice;
+import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ExtentOverlay;
+import java.io.IOException;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reclaims the overwritten data in a chunk. A chunk with many extents is rewritten as one slice if
+ * that needs far fewer extents. Otherwise, if whole objects are hidden, the extents are trimmed to
+ * their visible parts, which copies no data. Extents added concurrently still take precedence.
+ * Single-threaded.
+ *
+ * <p>The new slice is registered as garbage before it is written, and unregistered by the entry
+ * that uses it. So it is collected whenever it stays unused, for example because the chunk changed
+ * or the leader failed.
+ */
+final class ChunkCompactor {
+  /** A chunk with fewer extents is not rewritten. */
+  static final int EXTENTS_MIN = 32;
+
+  /**
+   * Maximum number of bytes copied per eliminated extent. Without this limit, random writes to a
+   * large file would cause all of it to be copied repeatedly.
+   */
+  static final int BYTES_PER_EXTENT = 128 << 10;
+
+  private static final long NO_RESERVATION = 0;
+
+  private static final Logger log = LoggerFactory.getLogger(ChunkCompactor.class);
+
+  private final ObjectStoreProvider stores;
+
+  private final SliceCopier copy = new SliceCopier();
+
+  ChunkCompactor(ObjectStoreProvider stores) {
+    this.stores = stores;
+  }
+
+  void compact(
+      DataGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      LeaderState.TouchedChunk touched)
+      throws IOException {
+    NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
+    Inode inode = namespace.inode(touched.inode());
+    Chunk chunk = inode == null ? null : namespace.chunk(inode, touched.index());
+    if (chunk == null) {
+      return;
+    }
+    List<Extent> visible = ExtentOverlay.of(chunk.getExtentsList()).flattened();
+    Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk);
+    boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
+    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+    boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
+    if (many && isWorthCopying && 2 * contiguousRanges(visible) <= chunk.getExtentsCount()) {
+      rewrite(work, visible);
+    } else if (!BlockSet.of(visible).equals(BlockSet.of(chunk.getExtentsList()))) {
+      work.replace(visible, NO_RESERVATION);
+    }
+  }
+
+  /**
+   * Returns the number of contiguous data ranges, the fewest extents that a rewrite can leave.
+   * Ignoring it would make each change to a sparse chunk trigger a full copy.
+   */
+  private static int contiguousRanges(List<Extent> visible) {
+    int count = 0;
+    int end = -1;
+    for (Extent piece : visible) {
+      count += piece.getChunkOffset() == end ? 0 : 1;
+      end = piece.getChunkOffset() + piece.getLength();
+    }
+    return count;
+  }
+
+  /** Copies the visible data into a new slice. */
+  private void rewrite(Compaction work, List<Extent> visible) throws IOException {
+    if (visible.isEmpty()) {
+      work.replace(List.of(), NO_RESERVATION);
+      return;
+    }
+    long reserved = work.reserve();
+    if (!work.leadership.tryMarkUnsettled(reserved)) {
+      log.info(
+          "group {}: compaction postponed until the outcome of earlier compactions is known",
+          work.group.id());
+      return;
+    }
+    boolean mayBeCommitted = false;
+    try {
+      SliceId slice = SliceId.of(work.group.id(), reserved, WallClock.SYSTEM.idSeconds());
+      List<Extent> placed = SliceCopier.remap(visible, slice);
+      if (work.preregisterAsGarbage(placed, reserved)) {
+        copy.write(
+            stores.of(work.fileSystem),
+            work.fileSystem.getUuid(),
+            visible,
+            slice,
+            work::requireLeadership);
+        mayBeCommitted = true;
+        work.replace(placed, reserved);
+        mayBeCommitted = false;
+      }
+    } finally {
+      if (!mayBeCommitted) {
+        work.leadership.markSettled(reserved);
+      }
+    }
+  }
+
+  /** One compaction attempt, with the chunk as it was read. */
+  private record Compaction(
+      DataGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      LeaderState.TouchedChunk touched,
+      Chunk chunk) {
+
+    long reserve() throws IOException {
+      return BlockingProposer.propose(
+              group,
+              leadership,
+              LogEntry.newBuilder().setReserveSlice(ReserveSlice.getDefaultInstance()))
+          .getNumber();
+    }
+
+    /**
+     * Registers the objects that are about to be written as garbage.
+     *
+     * @return false if the file no longer exists
+     */
+    boolean preregisterAsGarbage(List<Extent> placed, long reservation) throws IOException {
+      return propose(effect().setAnnounced(wholeSlice(placed)).setReservation(reservation));
+    }
+
+    /**
+     * Returns the slice to which all extents belong. Together they reference each of its blocks.
+     */
+    private static Slice wholeSlice(List<Extent> placed) {
+      return BlockSet.of(placed).toSlices().get(0);
+    }
+
+    /**
+     * Proposes to replace the chunk's extents.
+     *
+     * @param reservation the reservation of the new slice among the extents
+     */
+    void replace(List<Extent> after, long reservation) throws IOException {
+      boolean replaced =
+          propose(
+              effect()
+                  .addAllBefore(chunk.getExtentsList())
+                  .addAllAfter(after)
+                  .setReservation(reservation));
+      log.debug(
+          "inode {} chunk {}: {} extents {} {}",
+          touched.inode(),
+          touched.index(),
+          chunk.getExtentsCount(),
+          replaced ? "became" : "changed concurrently and were not compacted to",
+          after.size());
+    }
+
+    private ReplaceExtents.Builder effect() {
+      return ReplaceExtents.newBuilder()
+          .setInode(touched.inode().value())
+          .setIndex(touched.index());
+    }
+
+    private boolean propose(ReplaceExtents.Builder effect) throws IOException {
+      Mutation.Builder mutation =
+          Mutation.newBuilder()
+              .setFileSystem(fileSystem.getId())
+              .addEffects(Effect.newBuilder().setReplaceExtents(effect));
+      Outcome outcome =
+          BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setMutation(mutation));
+      return outcome.getKind() == Outcome.Kind.APPLIED;
+    }
+
+    /**
+     * Aborts the copy after a leader change, because the new leader may have collected the
+     * registered objects.
+     */
+    void requireLeadership() throws IOException {
+      if (group.leadership() != leadership) {
+        throw new StatusException(ErrorCode.BUSY, "group " + group.id() + " has another leader");
+      }
+    }
+  }
+}

@@ -1,0 +1,68 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.BlockSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * Determines which objects released by a clone or its source are still referenced by other files.
+ * Groups respond at different times, and in between an object could be cloned from a file in one
+ * group to a file in another. So a second round of requests checks that no group has gained shared
+ * objects.
+ */
+final class CloneReferenceCheck {
+  private static final int SLICES_PER_REQUEST = 5000;
+
+  private final GroupLeaderClient groups;
+
+  CloneReferenceCheck(GroupLeaderClient groups) {
+    this.groups = groups;
+  }
+
+  /**
+   * Returns the subset of the objects that is still referenced.
+   *
+   * @throws StatusException BUSY if that cannot be determined right now
+   */
+  BlockSet findReferenced(FileSystem fileSystem, BlockSet objects) throws StatusException {
+    BlockSet used = new BlockSet();
+    List<Slice> slices = objects.toSlices();
+    for (int at = 0; at < slices.size(); at += SLICES_PER_REQUEST) {
+      Map<GroupId, ParticipateReply> first =
+          queryGroups(
+              fileSystem, slices.subList(at, Math.min(slices.size(), at + SLICES_PER_REQUEST)));
+      Map<GroupId, ParticipateReply> second = queryGroups(fileSystem, List.of());
+      for (Map.Entry<GroupId, ParticipateReply> answer : first.entrySet()) {
+        ParticipateReply again = Objects.requireNonNull(second.get(answer.getKey()));
+        if (again.getLastSharing() != answer.getValue().getLastSharing()) {
+          throw new StatusException(ErrorCode.BUSY, "files are being cloned");
+        }
+        answer.getValue().getUsedList().forEach(used::add);
+      }
+    }
+    return used;
+  }
+
+  private Map<GroupId, ParticipateReply> queryGroups(FileSystem fileSystem, List<Slice> slices)
+      throws StatusException {
+    ParticipateRequest request =
+        ParticipateRequest.newBuilder()
+            .setAskShared(
+                AskShared.newBuilder().setFileSystem(fileSystem.getId()).addAllSlices(slices))
+            .build();
+    Map<GroupId, ParticipateRequest> all = new HashMap<>();
+    fileSystem.getPartitionGroupsList().forEach(group -> all.put(new GroupId(group), request));
+    return BlockingProposer.callAll(groups, all);
+  }
+}

@@ -1,0 +1,56 @@
+package io.curvefs.metaserver.gc;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FreeChunks;
+import io.curvefs.proto.LogEntry;
+import java.util.List;
+
+/**
+ * Quarantines the volume blocks of deleted files, with a bounded number of chunks and extents per
+ * entry. Crash-safe: the remaining work is recorded in the rows.
+ */
+final class DeletedFileReclaimer {
+  private static final int CHUNKS_PER_STEP = 1000;
+
+  /** A step ends with the chunk that reaches this many extents. */
+  private static final int EXTENTS_PER_STEP = 4000;
+
+  /**
+   * Frees a batch of chunks of one file system in one group.
+   *
+   * @return whether more work may remain
+   */
+  boolean free(DataGroup group, LeaderState leadership, int fileSystem) throws StatusException {
+    FreeChunks.Builder free = FreeChunks.newBuilder();
+    int extents = 0;
+    boolean more = false;
+    List<Row> garbage = group.rows().scan(RowKeys.garbage(fileSystem), null, CHUNKS_PER_STEP);
+    for (Row file : garbage) {
+      int room = CHUNKS_PER_STEP - free.getChunkKeysCount();
+      byte[] prefix = RowKeys.chunks(fileSystem, RowKeys.inodeOf(file.key()));
+      List<Row> chunks = group.rows().scan(prefix, null, Math.max(1, room));
+      int taken = 0;
+      while (taken < chunks.size() && room > 0 && extents < EXTENTS_PER_STEP) {
+        Row chunk = chunks.get(taken++);
+        extents += RowView.parse(chunk.value(), Chunk.parser()).getBlocksCount();
+        free.addChunkKeys(ByteString.copyFrom(chunk.key()));
+      }
+      if (taken < chunks.size() || (taken > 0 && taken == room)) {
+        more = true;
+        break;
+      }
+      free.addGarbageKeys(ByteString.copyFrom(file.key()));
+    }
+    if (free.getChunkKeysCount() + free.getGarbageKeysCount() > 0) {
+      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setFreeChunks(free));
+    }
+    return more || garbage.size() == CHUNKS_PER_STEP;
+  }
+}

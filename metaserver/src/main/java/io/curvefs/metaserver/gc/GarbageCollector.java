@@ -1,0 +1,236 @@
+package io.curvefs.metaserver.gc;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ForgetGarbage;
+import io.curvefs.proto.Garbage;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.slice.BlockSet;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Deletes unreferenced objects, then records their deletion in the Raft log. A crash in between
+ * repeats the deletion, which is harmless because keys are never reused.
+ */
+final class GarbageCollector {
+  private static final int GARBAGE_PER_ROUND = 200;
+
+  /** Number of chunk rows of one deleted file per step. Each covers up to 64 MiB of objects. */
+  private static final int CHUNKS_PER_STEP = 64;
+
+  /** Number of rows tried individually before the store is assumed to reject all deletions. */
+  private static final int REJECTED_MAX = 10;
+
+  private final ObjectStoreProvider stores;
+  private final CloneReferenceCheck shared;
+
+  private record CursorKey(GroupId group, int fileSystem) {}
+
+  /**
+   * The last scanned row, after which the next scan resumes when some objects could not be deleted.
+   */
+  private final Map<CursorKey, byte[]> resumeAfter = new HashMap<>();
+
+  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
+    this.shared = shared;
+    this.stores = stores;
+  }
+
+  /**
+   * The work for one garbage row.
+   *
+   * @param areShared whether other files may reference some of the objects
+   * @param rowsToDelete the rows to delete once the objects are deleted
+   * @param last whether this step finishes the garbage row
+   */
+  private record GarbageBatch(
+      Row row, BlockSet objects, boolean areShared, ForgetGarbage rowsToDelete, boolean last) {}
+
+  /**
+   * Deletes a batch of garbage of one file system in one group.
+   *
+   * @return whether more work may remain
+   * @throws ObjectStoreException also if the store rejects some deletions; the next call then
+   *     resumes after them
+   */
+  boolean collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws IOException {
+    CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
+    List<Row> garbage =
+        group
+            .rows()
+            .scan(
+                RowKeys.garbage(fileSystem.getId()),
+                resumeAfter.remove(cursorKey),
+                GARBAGE_PER_ROUND);
+    boolean more = garbage.size() == GARBAGE_PER_ROUND;
+    List<GarbageBatch> steps = new ArrayList<>();
+    for (Row row : garbage) {
+      if (!leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))) {
+        GarbageBatch step = step(group, row);
+        more |= !step.last;
+        steps.add(step);
+      }
+    }
+    if (!excludeReferenced(fileSystem, steps)) {
+      steps.removeIf(GarbageBatch::areShared);
+      more = garbage.size() == GARBAGE_PER_ROUND;
+      if (more) {
+        resumeAfter.put(cursorKey, garbage.get(garbage.size() - 1).key());
+      }
+    }
+    if (group.leadership() != leadership) {
+      // the next leader's compactions may be about to use objects that appear to be garbage
+      return false;
+    }
+    if (steps.isEmpty()) {
+      return more;
+    }
+    DeletionResult deletion = delete(fileSystem, steps);
+    ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
+    deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
+    if (forget.getKeysCount() + forget.getChunkKeysCount() > 0) {
+      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setForgetGarbage(forget));
+    }
+    if (deletion.refusal != null) {
+      resumeAfter.put(cursorKey, steps.get(deletion.tried - 1).row.key());
+      throw new ObjectStoreException(
+          deletion.refusal.kind(),
+          "cannot delete unreferenced objects in the bucket of file system '"
+              + fileSystem.getName()
+              + "' (is object lock enabled?): "
+              + deletion.refusal.getMessage(),
+          deletion.refusal);
+    }
+    return more;
+  }
+
+  /**
+   * Removes objects that other files still reference from the steps. The last file to release an
+   * object deletes it.
+   *
+   * @return false if the references cannot be determined right now
+   */
+  private boolean excludeReferenced(FileSystem fileSystem, List<GarbageBatch> steps) {
+    BlockSet possiblyShared = new BlockSet();
+    steps.stream()
+        .filter(GarbageBatch::areShared)
+        .forEach(step -> possiblyShared.addAll(step.objects));
+    try {
+      BlockSet used = shared.findReferenced(fileSystem, possiblyShared);
+      steps.forEach(step -> step.objects.removeAll(used));
+      return true;
+    } catch (StatusException e) {
+      return false;
+    }
+  }
+
+  /**
+   * The result of a deletion.
+   *
+   * @param done the steps whose objects were deleted
+   * @param tried the number of steps attempted
+   * @param refusal the reason why some objects were not deleted, or null if all were
+   */
+  private record DeletionResult(
+      List<GarbageBatch> done, int tried, @Nullable ObjectStoreException refusal) {}
+
+  /**
+   * Deletes the steps' objects. If the store rejects some, retries row by row so that undeletable
+   * objects do not block the others.
+   */
+  private DeletionResult delete(FileSystem fileSystem, List<GarbageBatch> steps)
+      throws IOException {
+    ObjectStore store = stores.of(fileSystem);
+    ObjectStoreException refusal;
+    try {
+      store.delete(
+          steps.stream()
+              .flatMap(step -> keys(fileSystem, step.objects).stream())
+              .distinct()
+              .toList());
+      return new DeletionResult(steps, steps.size(), null);
+    } catch (ObjectStoreException e) {
+      refusal = requireRejection(e);
+    }
+    List<GarbageBatch> done = new ArrayList<>();
+    int tried = 0;
+    while (tried < steps.size() && (tried < REJECTED_MAX || !done.isEmpty())) {
+      GarbageBatch step = steps.get(tried++);
+      try {
+        store.delete(keys(fileSystem, step.objects));
+        done.add(step);
+      } catch (ObjectStoreException e) {
+        refusal = requireRejection(e);
+      }
+    }
+    return new DeletionResult(done, tried, refusal);
+  }
+
+  private static ObjectStoreException requireRejection(ObjectStoreException e)
+      throws ObjectStoreException {
+    if (!isRejection(e)) {
+      throw e;
+    }
+    return e;
+  }
+
+  /** Returns whether the store rejected the request, as opposed to failing temporarily. */
+  static boolean isRejection(ObjectStoreException e) {
+    return e.kind() == ObjectStoreException.Kind.ACCESS_DENIED
+        || e.kind() == ObjectStoreException.Kind.REJECTED;
+  }
+
+  /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
+  private static GarbageBatch step(DataGroup group, Row row) {
+    Garbage left = RowView.parse(row.value(), Garbage.parser());
+    int fileSystem = RowKeys.fileSystemOf(row.key());
+    long inode = RowKeys.inodeOf(row.key());
+    BlockSet objects = new BlockSet();
+    left.getSlicesList().forEach(objects::add);
+    boolean areShared = left.getShared();
+    ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
+    List<Row> chunks =
+        left.getWholeInode()
+            ? group.rows().scan(RowKeys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
+            : List.of();
+    for (Row chunkRow : chunks) {
+      Chunk chunk = RowView.parse(chunkRow.value(), Chunk.parser());
+      chunk.getExtentsList().forEach(objects::add);
+      areShared |= chunk.getShared();
+      forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));
+      SharedSliceIndex.keysOf(fileSystem, inode, chunk)
+          .forEach(key -> forget.addChunkKeys(ByteString.copyFrom(key)));
+    }
+    boolean last = chunks.size() < CHUNKS_PER_STEP;
+    if (last) {
+      forget.addKeys(ByteString.copyFrom(row.key()));
+    }
+    return new GarbageBatch(row, objects, areShared, forget.build(), last);
+  }
+
+  private static List<String> keys(FileSystem fileSystem, BlockSet blocks) {
+    List<String> keys = new ArrayList<>();
+    blocks.forEach(
+        (slice, block, length) ->
+            keys.add(ObjectKeys.block(fileSystem.getUuid(), slice, block, length)));
+    return keys;
+  }
+}

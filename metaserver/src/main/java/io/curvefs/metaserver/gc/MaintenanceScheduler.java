@@ -1,0 +1,308 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.supply.BlockGroupReconciler;
+import io.curvefs.metaserver.supply.SpaceBorrower;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.metaserver.transaction.TransactionFinisher;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.function.IntPredicate;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Runs background maintenance for each Raft group that this server leads. */
+public final class MaintenanceScheduler implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(MaintenanceScheduler.class);
+  private static final int ROUND_MILLIS = 1000;
+
+  /** Short, because requests wait for rows locked by a transaction whose driver has failed. */
+  private static final int TRANSACTIONS_ROUND_MILLIS = 200;
+
+  /** Short, because each level of a tree that is in another group waits for one round. */
+  private static final int RECOUNTS_ROUND_MILLIS = 250;
+
+  /** Interval between checks for sessions whose end a group has missed, which is rare. */
+  private static final int SESSIONS_ROUND_MILLIS = 10_000;
+
+  /**
+   * Interval between reconciliations of a group's block groups with the coordinator's assignments.
+   */
+  private static final int BLOCK_GROUPS_ROUND_MILLIS = 30_000;
+
+  /** Time limit for compaction in one group before the next group is served. */
+  private static final long COMPACTING_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  /**
+   * After a failure, a bucket is skipped for this multiple of the time that the attempt took, so
+   * that it does not starve other work.
+   */
+  private static final int BACKOFF_FACTOR = 10;
+
+  /**
+   * Minimum backoff after the store rejects a deletion, because an early retry would be rejected
+   * too.
+   */
+  private static final long REJECTED_BACKOFF_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  /** Maximum number of consecutive steps of one task in one group before the next is served. */
+  private static final int STEPS_MAX = 50;
+
+  private final Supplier<Collection<DataGroup>> groups;
+  private final Supplier<Map<Integer, FileSystem>> fileSystems;
+  private final IntPredicate isInUse;
+  private final TransactionFinisher transactions;
+  private final TrashExpiry trash;
+  private final OrphanReclaimer orphans = new OrphanReclaimer();
+  private final GarbageCollector garbage;
+  private final ChunkCompactor compactor;
+  private final QuotaRecounter recounts;
+  private final DeletedFileReclaimer deletedFileReclaimer = new DeletedFileReclaimer();
+  private final QuarantineReleaser quarantineReleaser;
+  private final BlockGroupReconciler blockGroups;
+  private final SpaceBorrower loans;
+  private final Map<GroupFileSystemKey, GroupFileSystemKey.ReconciliationRun> blockGroupRounds =
+      new HashMap<>();
+
+  /** The time until which each file system's bucket is skipped. */
+  private final Map<GroupFileSystemKey, Long> bucketBackoffUntil = new HashMap<>();
+
+  private final LongSupplier nanoTime;
+  private final SessionReaper sessionReaper;
+  private final ScheduledExecutorService threads;
+
+  /**
+   * Creates the scheduler.
+   *
+   * @param fileSystems the active file systems, by ID
+   * @param isInUse whether a file system has a session, as far as this server knows
+   * @param isLive queries the coordinator about a session; false must come from a query sent after
+   *     the call
+   * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
+   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
+   * @param threads six threads, so that a hung bucket, coordinator or mount does not delay
+   *     transactions; shut down by {@link #close}
+   */
+  public MaintenanceScheduler(
+      Supplier<Collection<DataGroup>> groups,
+      Supplier<Map<Integer, FileSystem>> fileSystems,
+      IntPredicate isInUse,
+      TransactionFinisher transactions,
+      ObjectStoreProvider stores,
+      GroupLeaderClient others,
+      Function<SessionId, CompletableFuture<Boolean>> isLive,
+      BooleanSupplier sessionRecovery,
+      BlockGroupReconciler blockGroups,
+      SpaceBorrower loans,
+      LongSupplier nanoTime,
+      ScheduledExecutorService threads) {
+    this.groups = groups;
+    this.fileSystems = fileSystems;
+    this.isInUse = isInUse;
+    this.transactions = transactions;
+    this.garbage = new GarbageCollector(stores, new CloneReferenceCheck(others));
+    this.recounts = new QuotaRecounter(others);
+    this.compactor = new ChunkCompactor(stores);
+    this.sessionReaper = new SessionReaper(isLive, sessionRecovery, WallClock.SYSTEM);
+    this.blockGroups = blockGroups;
+    this.loans = loans;
+    this.nanoTime = nanoTime;
+    this.quarantineReleaser = new QuarantineReleaser(nanoTime);
+    this.trash = new TrashExpiry(WallClock.SYSTEM, nanoTime);
+    this.threads = threads;
+  }
+
+  public void start() {
+    every(TRANSACTIONS_ROUND_MILLIS, transactions::resolve);
+    every(ROUND_MILLIS, transactions::resume);
+    every(ROUND_MILLIS, this::maintainNamespace);
+    every(RECOUNTS_ROUND_MILLIS, this::recount);
+    every(ROUND_MILLIS, this::maintainObjects);
+    every(ROUND_MILLIS, this::maintainVolumes);
+    every(SESSIONS_ROUND_MILLIS, sessionReaper::expire);
+  }
+
+  private void every(int millis, GroupTask work) {
+    threads.scheduleWithFixedDelay(
+        () -> {
+          for (DataGroup group : groups.get()) {
+            LeaderState leadership = group.leadership();
+            if (leadership != null) {
+              attempt(group, () -> work.run(group, leadership));
+            }
+          }
+        },
+        millis,
+        millis,
+        TimeUnit.MILLISECONDS);
+  }
+
+  private void maintainNamespace(DataGroup group, LeaderState leadership) throws IOException {
+    for (FileSystem fileSystem : fileSystems.get().values()) {
+      attempt(group, () -> repeat(() -> trash.expire(group, leadership, fileSystem)));
+      attempt(group, () -> trash.purgeForSpace(group, leadership, fileSystem));
+      attempt(
+          group,
+          () -> repeat(() -> TruncationReclaimer.free(group, leadership, fileSystem.getId())));
+    }
+    repeat(() -> orphans.reclaim(group, leadership));
+  }
+
+  private void recount(DataGroup group, LeaderState leadership) {
+    for (FileSystem fileSystem : fileSystems.get().values()) {
+      attempt(group, () -> repeat(() -> recounts.step(group, leadership, fileSystem)));
+    }
+  }
+
+  private void maintainObjects(DataGroup group, LeaderState leadership) {
+    Map<Integer, FileSystem> known = fileSystems.get();
+    for (FileSystem fileSystem : known.values()) {
+      Long backoffUntil =
+          bucketBackoffUntil.get(new GroupFileSystemKey(group.id(), fileSystem.getId()));
+      if (fileSystem.hasVolumeStorage()
+          || (backoffUntil != null && nanoTime.getAsLong() - backoffUntil < 0)) {
+        continue;
+      }
+      attempt(group, () -> collect(group, leadership, fileSystem));
+    }
+    bucketBackoffUntil.keySet().removeIf(round -> !known.containsKey(round.fileSystem));
+    long begun = nanoTime.getAsLong();
+    for (LeaderState.TouchedChunk chunk : leadership.takeTouched()) {
+      FileSystem fileSystem = known.get(chunk.fileSystem());
+      if (nanoTime.getAsLong() - begun > COMPACTING_NANOS) {
+        leadership.touch(chunk); // deferred so that garbage collection runs first
+      } else if (fileSystem != null && !fileSystem.hasVolumeStorage()) {
+        attempt(group, () -> compactor.compact(group, leadership, fileSystem, chunk));
+      }
+    }
+  }
+
+  private void collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws IOException {
+    long begun = nanoTime.getAsLong();
+    try {
+      repeat(() -> garbage.collect(group, leadership, fileSystem));
+    } catch (ObjectStoreException e) {
+      long now = nanoTime.getAsLong();
+      long least = GarbageCollector.isRejection(e) ? REJECTED_BACKOFF_NANOS : 0;
+      long backoff = Math.max(least, BACKOFF_FACTOR * (now - begun));
+      bucketBackoffUntil.put(new GroupFileSystemKey(group.id(), fileSystem.getId()), now + backoff);
+      throw e;
+    }
+  }
+
+  private void maintainVolumes(DataGroup group, LeaderState leadership) {
+    quarantineReleaser.sampleAppliedIndex(group, leadership);
+    for (FileSystem fileSystem : fileSystems.get().values()) {
+      if (fileSystem.hasVolumeStorage()) {
+        int id = fileSystem.getId();
+        attempt(group, () -> repeat(() -> deletedFileReclaimer.free(group, leadership, id)));
+        if (isInUse.test(id)) {
+          attempt(
+              group, () -> repeat(() -> quarantineReleaser.release(group, leadership, fileSystem)));
+        } else { // no mount can discard the blocks or needs them
+          leadership.discards().onUnmounted(id, QuarantineReleaser.quarantine(fileSystem));
+        }
+        maintainBlockGroups(group, leadership, id);
+      }
+    }
+  }
+
+  /** Reconciles block groups and loans soon after a term begins, and periodically afterwards. */
+  private void maintainBlockGroups(DataGroup group, LeaderState leadership, int fileSystem) {
+    GroupFileSystemKey key = new GroupFileSystemKey(group.id(), fileSystem);
+    GroupFileSystemKey.ReconciliationRun last = blockGroupRounds.get(key);
+    long now = nanoTime.getAsLong();
+    if (last == null || last.leadership() != leadership || last.isDue(now)) {
+      CompletableFuture<?> compared = blockGroups.reconcile(group, leadership, fileSystem);
+      blockGroupRounds.put(
+          key, new GroupFileSystemKey.ReconciliationRun(leadership, now, compared));
+      logFailure(group, compared);
+      logFailure(group, blockGroups.releaseEmpty(group, leadership, fileSystem));
+      logFailure(group, loans.reconcile(group, leadership, fileSystem));
+    }
+    logFailure(group, loans.returnBorrowed(group, leadership, fileSystem));
+  }
+
+  private static void logFailure(DataGroup group, CompletableFuture<?> work) {
+    work.whenComplete(
+        (done, failure) -> {
+          if (failure != null) {
+            log.debug(
+                "group {}: block group maintenance will be retried: {}",
+                group.id(),
+                failure.toString());
+          }
+        });
+  }
+
+  /** Identifies the periodic work for one file system in one group. */
+  private record GroupFileSystemKey(GroupId group, int fileSystem) {
+    private record ReconciliationRun(
+        LeaderState leadership, long nanos, CompletableFuture<?> compared) {
+      /**
+       * Waits for the previous reconciliation, which can outlast the interval with millions of
+       * block groups.
+       */
+      boolean isDue(long now) {
+        return compared.isDone()
+            && now - nanos >= TimeUnit.MILLISECONDS.toNanos(BLOCK_GROUPS_ROUND_MILLIS);
+      }
+    }
+  }
+
+  @FunctionalInterface
+  private interface GroupTask {
+    void run(DataGroup group, LeaderState leadership) throws IOException;
+  }
+
+  @FunctionalInterface
+  private interface MaintenanceTask {
+    void run() throws IOException;
+  }
+
+  private static void attempt(DataGroup group, MaintenanceTask work) {
+    try {
+      work.run();
+    } catch (StatusException e) {
+      log.debug("group {}: background work will resume later: {}", group.id(), e.getMessage());
+    } catch (IOException | RuntimeException e) {
+      log.warn(
+          "group {}: background work failed and will be retried: {}", group.id(), e.toString());
+    }
+  }
+
+  @FunctionalInterface
+  private interface BatchStep {
+    boolean run() throws IOException;
+  }
+
+  private static void repeat(BatchStep step) throws IOException {
+    for (int steps = 0; steps < STEPS_MAX && step.run(); steps++) {
+      if (Thread.currentThread().isInterrupted()) {
+        return;
+      }
+    }
+  }
+
+  @Override
+  public void close() {
+    threads.shutdownNow();
+  }
+}

@@ -1,0 +1,172 @@
+package io.curvefs.metaserver.gc;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.TransactionLocks;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.LookAt;
+import io.curvefs.proto.MoveIntoTrees;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.Recount;
+import io.curvefs.proto.SetTrees;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Propagates a directory's quotas to its children after it gained or lost a quota or was moved into
+ * another tree. Subdirectories are then recounted by their own groups. Crash-safe: the remaining
+ * work is recorded in the rows.
+ */
+final class QuotaRecounter {
+  private static final int DIRECTORIES_PER_STEP = 100;
+  private static final int NAMES_PER_ENTRY = 500;
+
+  private final GroupLeaderClient groups;
+
+  QuotaRecounter(GroupLeaderClient groups) {
+    this.groups = groups;
+  }
+
+  /**
+   * Recounts a batch of a group's directories.
+   *
+   * @return whether more work may remain
+   */
+  boolean step(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws StatusException {
+    List<RowView.Row> rows =
+        group.rows().scan(RowKeys.recounts(fileSystem.getId()), null, DIRECTORIES_PER_STEP);
+    NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
+    Mutation.Builder done = Mutation.newBuilder().setFileSystem(fileSystem.getId());
+    TreeUpdateBatch batch = new TreeUpdateBatch(group, fileSystem);
+    for (RowView.Row row : rows) {
+      Recount recount = RowView.parse(row.value(), Recount.parser());
+      InodeId id = new InodeId(recount.getDirectory());
+      Inode directory = namespace.inode(id);
+      List<DirectoryEntry> names = namespace.list(id, ByteString.EMPTY, NAMES_PER_ENTRY);
+      boolean isDone = true;
+      while (directory != null && !names.isEmpty()) {
+        for (DirectoryEntry name : names) {
+          isDone &= batch.add(directory, name);
+        }
+        names = namespace.list(id, names.get(names.size() - 1).getName(), NAMES_PER_ENTRY);
+      }
+      if (isDone) {
+        done.addEffectsBuilder().setRecount(recount);
+      }
+    }
+    if (rows.isEmpty()) {
+      return false;
+    }
+    batch.send();
+    BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setMutation(done));
+    return true;
+  }
+
+  /** Inodes whose quota trees must be updated, by group. */
+  private final class TreeUpdateBatch {
+    private final DataGroup home;
+    private final FileSystem fileSystem;
+    private final Map<GroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
+    private int count;
+
+    TreeUpdateBatch(DataGroup home, FileSystem fileSystem) {
+      this.home = home;
+      this.fileSystem = fileSystem;
+    }
+
+    /**
+     * Adds an entry's inode if its quota trees differ from the directory's.
+     *
+     * @return false if the update may be skipped, so that the entry must be checked again
+     */
+    boolean add(Inode directory, DirectoryEntry name) throws StatusException {
+      InodeId child = new InodeId(name.getDentry().getChild());
+      if (child.partition() >= fileSystem.getPartitionGroupsCount()) {
+        throw new StatusException(ErrorCode.BUSY, "the file system has grown");
+      }
+      GroupId group = new GroupId(fileSystem.getPartitionGroups(child.partition()));
+      List<Long> trees = directory.getExtras().getTreesList();
+      SetTrees.Builder set =
+          SetTrees.newBuilder()
+              .setInode(child.value())
+              .addAllTrees(trees)
+              .setParent(directory.getId());
+      if (!name.getInode().isEmpty()) {
+        if (hasTrees(RowView.parse(name.getInode().toByteArray(), Inode.parser()), trees)) {
+          return true;
+        }
+        set.setName(name.getName());
+      } else if (name.getDentry().getType() != FileType.DIRECTORY) {
+        // The inode's group cannot verify its location. If the entry is still here after the read,
+        // the inode was here at the version read.
+        Inode seen = fetchInode(group, child);
+        if (seen == null || hasTrees(seen, trees)) {
+          return true;
+        }
+        if (!isStillThere(directory, name)) {
+          return false;
+        }
+        set.setVersion(seen.getVersion());
+      }
+      moves
+          .computeIfAbsent(
+              group, absent -> MoveIntoTrees.newBuilder().setFileSystem(fileSystem.getId()))
+          .addInodes(set);
+      if (++count == NAMES_PER_ENTRY) {
+        send();
+      }
+      return set.getVersion() == 0;
+    }
+
+    private static boolean hasTrees(Inode inode, List<Long> trees) {
+      return !inode.getExtras().hasQuota() && inode.getExtras().getTreesList().equals(trees);
+    }
+
+    private @Nullable Inode fetchInode(GroupId group, InodeId inode) throws StatusException {
+      LookAt.Builder look =
+          LookAt.newBuilder().setFileSystem(fileSystem.getId()).setInode(inode.value());
+      ParticipateRequest request = ParticipateRequest.newBuilder().setLookAt(look).build();
+      ParticipateReply seen =
+          Objects.requireNonNull(
+              BlockingProposer.callAll(groups, Map.of(group, request)).get(group));
+      return seen.hasInode() ? seen.getInode() : null;
+    }
+
+    private boolean isStillThere(Inode directory, DirectoryEntry name) {
+      byte[] key =
+          RowKeys.dentry(fileSystem.getId(), directory.getId(), name.getName().toByteArray());
+      return !TransactionLocks.isHeld(home.rows(), key)
+          && name.getDentry().equals(home.rows().get(key, Dentry.parser()));
+    }
+
+    void send() throws StatusException {
+      Map<GroupId, ParticipateRequest> requests = new HashMap<>();
+      moves.forEach(
+          (group, move) ->
+              requests.put(group, ParticipateRequest.newBuilder().setMoveIntoTrees(move).build()));
+      BlockingProposer.callAll(groups, requests);
+      moves.clear();
+      count = 0;
+    }
+  }
+}

@@ -1,0 +1,90 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.state.ReplyCache;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.ExpireSession;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.time.WallClock;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Expires a group's sessions that have ended but that the coordinator will not report again. If the
+ * group missed a session's end, the session would be assumed to hold any file open, and no orphan
+ * would ever be reclaimed. Also deletes the replies and locks of expired sessions once they have
+ * been kept for {@link ReplyCache#RETENTION}.
+ *
+ * @param isLive queries the coordinator; false must come from a query sent after the call, which
+ *     sees every session admitted before the call
+ * @param recoverable whether all replicas understand {@code ExpireSession.keep_until}
+ */
+record SessionReaper(
+    Function<SessionId, CompletableFuture<Boolean>> isLive,
+    BooleanSupplier recoverable,
+    WallClock clock) {
+  private static final Logger log = LoggerFactory.getLogger(SessionReaper.class);
+  private static final int SESSIONS_MAX = 1_000_000;
+  private static final int TIMEOUT_SECONDS = 10;
+
+  void expire(DataGroup group, LeaderState leadership) throws StatusException {
+    for (Row row : group.rows().scan(RowKeys.sessions(), null, SESSIONS_MAX)) {
+      SessionId session = new SessionId(RowKeys.numberOf(row.key()));
+      // A session row of an expired session was left by an admission entry that arrived late.
+      if (ReplyCache.isExpired(group.rows(), session.value()) || !isLive(session)) {
+        BlockingProposer.propose(
+            group,
+            leadership,
+            LogEntry.newBuilder()
+                .setExpireSession(
+                    ReplyCache.expiry(session.value(), recoverable.getAsBoolean(), clock.now())));
+        leadership.removeSession(session);
+        log.info("group {}: session {} has ended", group.id(), session);
+      }
+    }
+    purge(group, leadership);
+  }
+
+  /**
+   * Deletes expired sessions' replies and locks after their retention. Visits the first slot of
+   * each session; every session that held locks has one.
+   */
+  private void purge(DataGroup group, LeaderState leadership) throws StatusException {
+    List<Row> slot = group.rows().scan(RowKeys.slots(), null, 1);
+    while (!slot.isEmpty()) {
+      int session = RowKeys.numberOf(slot.get(0).key());
+      if (ReplyCache.isExpired(group.rows(), session)
+          && ReplyCache.keptUntil(group.rows(), session) < clock.now().getSeconds()) {
+        BlockingProposer.propose(
+            group,
+            leadership,
+            LogEntry.newBuilder().setExpireSession(ExpireSession.newBuilder().setSession(session)));
+      }
+      slot =
+          group.rows().scan(RowKeys.slots(), RowKeys.slot(session, ReplyCache.PER_SESSION_MAX), 1);
+    }
+  }
+
+  private boolean isLive(SessionId session) throws StatusException {
+    try {
+      return isLive.apply(session).get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+    } catch (ExecutionException | TimeoutException e) {
+      throw new StatusException(ErrorCode.BUSY, "the coordinator does not respond: " + e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+    }
+  }
+}

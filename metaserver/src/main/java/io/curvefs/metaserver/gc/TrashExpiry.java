@@ -1,0 +1,254 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.TransactionLocks;
+import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.VolumeFileSearch;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.EmptyTrash;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.space.VolumeLayout;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Purges trash items whose retention period has ended, and purges the oldest files early when only
+ * their blocks can satisfy an allocation. Purged items become orphans, which {@link
+ * OrphanReclaimer} removes as usual. Single-threaded.
+ */
+final class TrashExpiry {
+  private static final int INODES_PER_STEP = 1000;
+
+  /** Maximum number of batches scanned in one search for blocks. The next search resumes there. */
+  private static final int STEPS_MAX = 50;
+
+  /**
+   * A purge frees at least this many blocks (1 GiB), and at least 1/{@code SHARE} of the trash.
+   * Freed blocks are quarantined before reuse, so small purges would stall a heavy writer
+   * repeatedly.
+   */
+  private static final int BLOCKS_MIN = 8 * VolumeLayout.GROUP_BLOCKS;
+
+  private static final int SHARE = 8;
+
+  /**
+   * Pause between purges for space, by the end of which the purged blocks are visibly being freed.
+   * (A new leader must assume that all files are open until its sessions have reported.)
+   */
+  private static final Duration PAUSE = Duration.ofSeconds(10);
+
+  /** A larger difference means that the wall clock was reset. */
+  private static final long CLOCK_JUMP_MILLIS_MIN = TimeUnit.MINUTES.toMillis(1);
+
+  private static final long CLOCK_JUMP_DISTRUST_MILLIS = TimeUnit.DAYS.toMillis(1);
+
+  private final WallClock clock;
+  private final LongSupplier nanoTime;
+  private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
+
+  /** The trusted offset of the wall clock from the monotonic clock. */
+  private long trustedOffset;
+
+  /**
+   * The last observed offset. {@code seenSince} is the monotonic time at which it was first
+   * observed.
+   */
+  private long observedOffset;
+
+  private long seenSince;
+
+  private record SearchKey(GroupId group, int fileSystem, String poolSet) {}
+
+  /**
+   * The latest search for blocks.
+   *
+   * @param pool the pool named in the allocation request
+   * @param last the position reached without finding enough blocks, or null if the search has ended
+   */
+  private record SpaceSearch(long nanos, VolumePool pool, TrashRows.@Nullable TrashedInode last) {}
+
+  /**
+   * Creates the task.
+   *
+   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
+   */
+  TrashExpiry(WallClock clock, LongSupplier nanoTime) {
+    this.clock = clock;
+    this.nanoTime = nanoTime;
+    this.seenSince = monotonicMillis();
+    this.observedOffset = clock.millis() - seenSince;
+    this.trustedOffset = observedOffset;
+  }
+
+  private long monotonicMillis() {
+    return TimeUnit.NANOSECONDS.toMillis(nanoTime.getAsLong());
+  }
+
+  /**
+   * Returns the trusted wall-clock time. A forward jump is trusted only after a day, so that a
+   * wrongly set clock does not empty the trash at once.
+   */
+  private long trustedMillis() {
+    long now = monotonicMillis();
+    long offset = clock.millis() - now;
+    if (Math.abs(offset - observedOffset) > CLOCK_JUMP_MILLIS_MIN) {
+      seenSince = now;
+      observedOffset = offset;
+    }
+    if (Math.abs(offset - trustedOffset) <= CLOCK_JUMP_MILLIS_MIN
+        || now - seenSince > CLOCK_JUMP_DISTRUST_MILLIS) {
+      trustedOffset = offset;
+    }
+    return Math.min(clock.millis(), now + trustedOffset);
+  }
+
+  /**
+   * Purges a batch of expired items of one file system in one group.
+   *
+   * @return whether more work may remain
+   */
+  boolean expire(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws StatusException {
+    long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
+    List<TrashRows.TrashedInode> oldest =
+        new TrashRows(group.rows(), fileSystem.getId()).byAge(null, INODES_PER_STEP);
+    EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(until);
+    oldest.stream()
+        .filter(aged -> aged.time() <= until)
+        .forEach(aged -> add(empty, group, fileSystem, aged.inode()));
+    propose(group, leadership, fileSystem, empty);
+    return empty.getInodesCount() == INODES_PER_STEP;
+  }
+
+  /**
+   * Purges files early if allocations have requested their blocks. Requests for different volumes
+   * of a pool set are served in turn, because a purge for one usually helps the others.
+   */
+  void purgeForSpace(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws StatusException {
+    Map<String, List<Map.Entry<VolumePool, Integer>>> wants =
+        leadership.space().drainTrashPurgeRequests(fileSystem.getId()).entrySet().stream()
+            .collect(Collectors.groupingBy(want -> want.getKey().poolSet()));
+    for (Map.Entry<String, List<Map.Entry<VolumePool, Integer>>> some : wants.entrySet()) {
+      SearchKey searchKey = new SearchKey(group.id(), fileSystem.getId(), some.getKey());
+      SpaceSearch before = searches.get(searchKey);
+      long now = nanoTime.getAsLong();
+      if (before == null || before.last != null || now - before.nanos >= PAUSE.toNanos()) {
+        Map.Entry<VolumePool, Integer> want = next(some.getValue(), before);
+        VolumePool pool = want.getKey();
+        TrashRows.TrashedInode last =
+            before != null && before.pool.equals(pool) ? before.last : null;
+        int wanted = want.getValue();
+        searches.put(
+            searchKey,
+            new SpaceSearch(
+                now, pool, purgeForSpace(group, leadership, fileSystem, pool, wanted, last)));
+      }
+    }
+  }
+
+  /** Continues an unfinished search. Otherwise picks another pool's request, the largest first. */
+  private static Map.Entry<VolumePool, Integer> next(
+      List<Map.Entry<VolumePool, Integer>> wants, @Nullable SpaceSearch before) {
+    Comparator<Map.Entry<VolumePool, Integer>> byTurn =
+        Comparator.comparing(
+            want -> before != null && want.getKey().equals(before.pool) == (before.last != null));
+    return Collections.max(wants, byTurn.thenComparing(Map.Entry.comparingByValue()));
+  }
+
+  /**
+   * Purges the oldest files that have blocks in the pool.
+   *
+   * @param after the position at which to resume, or null to start with the oldest
+   * @return the position reached, or null if the search has ended
+   */
+  private TrashRows.@Nullable TrashedInode purgeForSpace(
+      DataGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      VolumePool pool,
+      int wanted,
+      TrashRows.@Nullable TrashedInode after)
+      throws StatusException {
+    TrashRows trash = new TrashRows(group.rows(), fileSystem.getId());
+    NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
+    VolumeFileSearch search =
+        new VolumeFileSearch(namespace, pool.volumes()::includes, Long.MAX_VALUE);
+    long blocks = Math.max(wanted, BLOCKS_MIN);
+    long missing = Math.max(blocks * VolumeLayout.BLOCK_BYTES, trash.bytes(pool.poolSet()) / SHARE);
+    TrashRows.TrashedInode last = after;
+    for (int steps = 0; steps < STEPS_MAX && missing > 0; steps++) {
+      EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(clock.millis());
+      List<TrashRows.TrashedInode> some = trash.byAge(last, INODES_PER_STEP);
+      for (TrashRows.TrashedInode aged : some) {
+        last = aged;
+        Inode inode = namespace.inode(aged.inode());
+        if (missing > 0
+            && inode != null
+            && hasBlocksOf(inode, pool)
+            && search.mayHaveBlocks(aged.inode())) {
+          add(empty, group, fileSystem, aged.inode());
+          missing -= inode.getAllocated();
+        }
+      }
+      propose(group, leadership, fileSystem, empty);
+      if (some.size() < INODES_PER_STEP) {
+        return null;
+      }
+    }
+    return missing > 0 ? last : null;
+  }
+
+  /**
+   * Matches only regular files. Directories stay, so that the remaining items can still be found by
+   * path.
+   */
+  private static boolean hasBlocksOf(Inode inode, VolumePool pool) {
+    return inode.getType() == FileType.REGULAR
+        && inode.getAllocated() > 0
+        && TrashRows.poolSet(inode).equals(pool.poolSet());
+  }
+
+  /** Adds an inode unless it is locked by a restore, which would block the whole entry. */
+  private static void add(
+      EmptyTrash.Builder empty, DataGroup group, FileSystem fileSystem, InodeId inode) {
+    if (!TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem.getId(), inode.value()))) {
+      empty.addInodes(inode.value());
+    }
+  }
+
+  private static void propose(
+      DataGroup group, LeaderState leadership, FileSystem fileSystem, EmptyTrash.Builder empty)
+      throws StatusException {
+    if (empty.getInodesCount() > 0) {
+      BlockingProposer.propose(
+          group,
+          leadership,
+          LogEntry.newBuilder()
+              .setMutation(
+                  Mutation.newBuilder()
+                      .setFileSystem(fileSystem.getId())
+                      .addEffects(Effect.newBuilder().setEmptyTrash(empty))));
+    }
+  }
+}

@@ -1,0 +1,244 @@
+package io.curvefs.metaserver.membership;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ReplicaMove;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Supplier;
+import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** The cluster as the coordinator last described it. Thread-safe. */
+public final class ClusterMap implements PartitionPlacement {
+  /** Keeps an empty group from taking every new directory. */
+  private static final double BASELINE_INODES = 1000;
+
+  private final Supplier<List<HostPort>> coordinator;
+  private final RandomGenerator random;
+  private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
+  private volatile Map<Integer, FileSystem> fileSystems = Map.of();
+
+  /** When the coordinator last reported that leases may exist, or null if it never has. */
+  private volatile @Nullable Long leasesSeen;
+
+  /**
+   * Creates an empty map.
+   *
+   * @param coordinator supplies the coordinator's addresses
+   * @param random used to choose partitions
+   */
+  public ClusterMap(Supplier<List<HostPort>> coordinator, RandomGenerator random) {
+    this.coordinator = coordinator;
+    this.random = random;
+  }
+
+  void update(CoordinateReply reply) {
+    fileSystems =
+        reply.getFileSystemTableList().stream()
+            .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
+    if (reply.getLeases()) {
+      leasesSeen = System.nanoTime();
+    }
+    latest = reply;
+  }
+
+  public List<HostPort> members(GroupId group) {
+    if (group.value() == 0) {
+      return coordinator.get();
+    }
+    return groups().stream()
+        .filter(info -> info.getId() == group.value())
+        .flatMap(info -> servers(info).stream())
+        .map(LeaderClient::address)
+        .toList();
+  }
+
+  /** The members of a group that have registered. */
+  List<ServerInfo> servers(GroupInfo group) {
+    return servers().stream()
+        .filter(server -> group.getServersList().contains(server.getId()))
+        .toList();
+  }
+
+  /** Returns the epoch of this server's routing, or 0 if it has none yet. */
+  long epoch() {
+    return latest.getRouting().getEpoch();
+  }
+
+  List<GroupInfo> groups() {
+    return latest.getRouting().getGroupsList();
+  }
+
+  /**
+   * Returns the servers with a replica of the coordinator's group. Empty if they have never
+   * changed.
+   */
+  List<Integer> coordinators() {
+    return latest.getRouting().getCoordinatorsList();
+  }
+
+  /** Returns the replica moves in progress. */
+  List<ReplicaMove> moves() {
+    return latest.getRouting().getMovesList();
+  }
+
+  public List<ServerInfo> servers() {
+    return latest.getRouting().getServersList();
+  }
+
+  /** File systems that can be used, by id. */
+  public Map<Integer, FileSystem> activeFileSystems() {
+    return fileSystems.values().stream()
+        .filter(fileSystem -> fileSystem.getState() == FileSystem.State.ACTIVE)
+        .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
+  }
+
+  /**
+   * Returns the file system and read-only flag of a session that was live at the last heartbeat.
+   */
+  Optional<Session> session(int id) {
+    return session(id, latest);
+  }
+
+  static Optional<Session> session(int id, CoordinateReply reply) {
+    int at = reply.getLiveSessionsList().indexOf(id);
+    return at < 0 || at >= reply.getSessionFileSystemsCount()
+        ? Optional.empty()
+        : Optional.of(
+            Session.newBuilder()
+                .setFileSystem(reply.getSessionFileSystems(at))
+                .setReadOnly(reply.getReadOnlySessionsList().contains(id))
+                .build());
+  }
+
+  boolean isLive(SessionId session) {
+    return latest.getLiveSessionsList().contains(session.value());
+  }
+
+  /** Returns whether the file system has any session. */
+  public boolean isInUse(int fileSystem) {
+    CoordinateReply reply = latest;
+    // An older coordinator reports only sessions, not their file systems.
+    return reply.getFileSystemsInUseCount() == 0
+        ? reply.getLiveSessionsCount() > 0
+        : reply.getFileSystemsInUseList().contains(fileSystem);
+  }
+
+  private FileSystem fileSystem(int id) throws StatusException {
+    FileSystem fileSystem = fileSystems.get(id);
+    if (fileSystem == null) {
+      // Either it is new and not yet in our map, or it was deleted and the client will be notified.
+      throw new StatusException(ErrorCode.BUSY, "file system " + id + " is not known here yet");
+    }
+    return fileSystem;
+  }
+
+  @Override
+  public GroupId groupOf(int fileSystem, int partition) throws StatusException {
+    FileSystem found = fileSystem(fileSystem);
+    // other servers learned of the partition before this one
+    if (partition >= found.getPartitionGroupsCount()) {
+      throw new StatusException(
+          ErrorCode.BUSY, "partition " + partition + " is not known here yet");
+    }
+    return new GroupId(found.getPartitionGroups(partition));
+  }
+
+  @Override
+  public @Nullable VolumeStorage volumes(int fileSystem) throws StatusException {
+    FileSystem found = fileSystem(fileSystem);
+    return found.hasVolumeStorage() ? found.getVolumeStorage() : null;
+  }
+
+  @Override
+  public int trashSeconds(int fileSystem) throws StatusException {
+    return fileSystem(fileSystem).getTrashSeconds();
+  }
+
+  @Override
+  public boolean haveEras() {
+    return latest.getEras();
+  }
+
+  @Override
+  public boolean haveSessionRecovery() {
+    return latest.getRouting().getSessionRecovery();
+  }
+
+  @Override
+  public boolean haveLeases() {
+    return latest.getLeases();
+  }
+
+  /**
+   * Returns whether a session may hold leases. May return a false positive because the map can be
+   * stale; {@link #mayHaveLeases(CoordinateReply)} is more accurate.
+   */
+  public boolean mayHaveLeases(SessionId session) {
+    return !latest.getSessionsWithoutLeasesList().contains(session.value());
+  }
+
+  /**
+   * Returns the sessions that may hold leases from leaders whose terms had ended when the
+   * coordinator was queried.
+   */
+  Set<SessionId> mayHaveLeases(CoordinateReply reply) {
+    Long seen = leasesSeen;
+    if (seen == null || System.nanoTime() - seen > LeaseTable.LEASE.toNanos()) {
+      return Set.of(); // some metaserver does not support leases
+    }
+    Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());
+    reply.getSessionsWithoutLeasesList().forEach(sessions::remove);
+    return sessions.stream().map(SessionId::new).collect(Collectors.toUnmodifiableSet());
+  }
+
+  @Override
+  public int choosePartition(int fileSystem) throws StatusException {
+    FileSystem found = fileSystem(fileSystem);
+    List<Integer> all = found.getPartitionGroupsList();
+    List<Integer> groups =
+        found.getOpenPartitions() == 0 ? all : all.subList(0, found.getOpenPartitions());
+    Map<Integer, Long> inodes =
+        latest.getLoadsList().stream()
+            .collect(Collectors.toMap(GroupLoad::getGroup, GroupLoad::getInodes, Math::max));
+    Map<Integer, Integer> partitions = new HashMap<>();
+    groups.forEach(group -> partitions.merge(group, 1, Integer::sum));
+    double[] weights = new double[groups.size()];
+    double sum = 0;
+    for (int i = 0; i < weights.length; i++) {
+      int group = groups.get(i);
+      weights[i] =
+          1
+              / (BASELINE_INODES + inodes.getOrDefault(group, 0L))
+              / partitions.getOrDefault(group, 1);
+      sum += weights[i];
+    }
+    double point = random.nextDouble() * sum;
+    for (int i = 0; i < weights.length; i++) {
+      point -= weights[i];
+      if (point < 0) {
+        return i;
+      }
+    }
+    return weights.length - 1;
+  }
+}

@@ -1,0 +1,261 @@
+package io.curvefs.metaserver.membership;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.RaftNames;
+import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.service.SessionLiveness;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Sends a heartbeat with this server's status to the coordinator every second, and applies the
+ * cluster state in the response.
+ */
+public final class HeartbeatSender implements SessionLiveness {
+  private static final Logger log = LoggerFactory.getLogger(HeartbeatSender.class);
+  private static final int HEARTBEAT_MILLIS = 1000;
+
+  /**
+   * Poll interval for an early heartbeat. A new leader waits for all sessions until the coordinator
+   * reports which ones have no leases.
+   */
+  private static final int SETTLE_MILLIS = 50;
+
+  private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
+
+  /** Must not suggest emptying a data directory, which would lose its data. */
+  static final String OTHER_CLUSTER_ADVICE =
+      ": is the disk of each server's --data-dir mounted? If so, set --peers to the"
+          + " servers of its own cluster";
+
+  private final ServerInfo self;
+  private final DataDirectory directory;
+  private final LeaderClient leaders;
+  private final KnownServers servers;
+  private final ClusterMap map;
+  private final HostedGroups groups;
+  private final Path dataDirectory;
+  private final EmptyReplicaGuard emptyReplicaGuard;
+  private final LocalReplicaReconciler replicaReconciler;
+  private final RaftHost raft;
+  private final HeartbeatCredentials keys;
+  private final Consumer<String> fatal;
+  private final LongSupplier nanoTime;
+  private final long started;
+
+  /** The leader states for which lease holders were last requested from the coordinator. */
+  private volatile Set<LeaderState> settling = Set.of();
+
+  /**
+   * Creates the sender.
+   *
+   * @param nanoTime the monotonic clock that measures this server's uptime
+   * @param fatal stops the process, for example if this server does not belong to the cluster
+   */
+  public HeartbeatSender(
+      ServerInfo self,
+      DataDirectory directory,
+      LeaderClient leaders,
+      KnownServers servers,
+      ClusterMap map,
+      HostedGroups groups,
+      Path dataDirectory,
+      EmptyReplicaGuard emptyReplicaGuard,
+      LongSupplier nanoTime,
+      RaftHost raft,
+      HeartbeatCredentials keys,
+      Consumer<String> fatal) {
+    this.keys = keys;
+    this.self = self;
+    this.directory = directory;
+    this.leaders = leaders;
+    this.servers = servers;
+    this.map = map;
+    this.groups = groups;
+    this.dataDirectory = dataDirectory;
+    this.emptyReplicaGuard = emptyReplicaGuard;
+    this.nanoTime = nanoTime;
+    this.started = nanoTime.getAsLong();
+    this.replicaReconciler =
+        new LocalReplicaReconciler(self, leaders, map, groups, emptyReplicaGuard);
+    this.raft = raft;
+    this.fatal = fatal;
+  }
+
+  public void start(ScheduledExecutorService thread) {
+    thread.scheduleWithFixedDelay(this::runRound, 0, HEARTBEAT_MILLIS, TimeUnit.MILLISECONDS);
+    thread.scheduleWithFixedDelay(
+        () -> {
+          if (!settling.containsAll(groups.awaitingLeaseRecovery())) {
+            runRound();
+          }
+        },
+        SETTLE_MILLIS,
+        SETTLE_MILLIS,
+        TimeUnit.MILLISECONDS);
+  }
+
+  private void runRound() {
+    try {
+      sendHeartbeat().join();
+      hostNewGroups();
+      if (replicaReconciler.reconcile()) {
+        sendHeartbeat().join(); // the coordinator is waiting for the report of the new replica
+      }
+    } catch (IOException e) { // local disk failure
+      fatal.accept(String.valueOf(e.getMessage()));
+    } catch (RuntimeException e) {
+      Throwable cause = RpcErrors.unwrap(e);
+      if (cause instanceof StatusException refused
+          && refused.errorCode() == ErrorCode.OTHER_CLUSTER) {
+        fatal.accept(
+            "this metaserver may not join: " + refused.getMessage() + OTHER_CLUSTER_ADVICE);
+      } else if (cause instanceof StatusException refused
+          && refused.errorCode() == ErrorCode.NO_MEMBER) {
+        fatal.accept(String.valueOf(refused.getMessage()));
+      } else if (RpcErrors.isAuthFailure(cause) && keys.key() == null) {
+        log.error(
+            "the other metaservers require authentication, and this one has no cluster key."
+                + " If it belongs to their cluster, start it with an empty --data-dir and an admin"
+                + " token in --token-file");
+      } else {
+        log.debug("the coordinator does not respond: {}", String.valueOf(cause));
+      }
+    }
+  }
+
+  private CompletableFuture<CoordinateReply> sendHeartbeat() {
+    Set<LeaderState> unsettled = groups.awaitingLeaseRecovery();
+    settling = unsettled;
+    File disk = dataDirectory.toFile();
+    ServerBeatRequest.Builder heartbeat =
+        ServerBeatRequest.newBuilder()
+            .setServer(self)
+            .setClusterUuid(directory.clusterUuid())
+            .addAllGroups(groups.loads())
+            .setUpMillis(Duration.ofNanos(nanoTime.getAsLong() - started).toMillis())
+            .setDiskBytes(disk.getTotalSpace())
+            .setDiskFreeBytes(disk.getUsableSpace())
+            .setRoutingEpoch(map.epoch());
+    keys.ownToken().ifPresent(heartbeat::setOwnToken);
+    return leaders
+        .coordinate(CoordinateRequest.newBuilder().setServerBeat(heartbeat), RESPONSE_TIMEOUT)
+        .thenApply(
+            reply -> {
+              applyReply(reply);
+              if (!unsettled.isEmpty()) {
+                Set<SessionId> holders = map.mayHaveLeases(reply);
+                unsettled.forEach(leadership -> leadership.leases().settle(holders));
+              }
+              return reply;
+            });
+  }
+
+  private synchronized void applyReply(CoordinateReply reply) {
+    try {
+      if (directory.clusterUuid().isEmpty()) {
+        directory.joined(reply.getRouting().getClusterUuid());
+      }
+      boolean hasGrown =
+          reply.getRouting().getServersList().stream()
+              .anyMatch(server -> !server.getDirectory().isEmpty());
+      if (reply.getFileSystemTableCount() > 0 || hasGrown) {
+        // before the map lists the file system, and so before anything is stored in it
+        directory.markUsed();
+      }
+      keys.revoke(reply.getRevokedTokensList());
+      if (reply.getRouting().getOneHost()) {
+        raft.preventDowngrade();
+      }
+      servers.update(reply.getRouting());
+    } catch (IOException e) {
+      fatal.accept(String.valueOf(e.getMessage()));
+      return;
+    }
+    if (reply.hasMoveBytesPerSecond()) {
+      raft.limitSnapshotRate(reply.getMoveBytesPerSecond());
+    }
+    map.update(reply);
+  }
+
+  private void hostNewGroups() throws IOException {
+    int last = 0;
+    boolean all = true;
+    for (GroupInfo group : map.groups()) {
+      GroupId id = new GroupId(group.getId());
+      last = Math.max(last, id.value());
+      if (groups.find(id) == null && group.getServersList().contains(self.getId())) {
+        all &= hostNew(group);
+      }
+    }
+    if (all && last > 0) {
+      directory.markHostedUpTo(last);
+    }
+  }
+
+  /**
+   * Starts a new group if that is allowed now. Its configuration is unknown until every member has
+   * registered its address.
+   */
+  private boolean hostNew(GroupInfo group) throws IOException {
+    List<ServerInfo> members = map.servers(group);
+    List<HostPort> others =
+        members.stream()
+            .filter(member -> member.getId() != self.getId())
+            .map(LeaderClient::address)
+            .toList();
+    boolean may =
+        members.size() == group.getServersCount()
+            && emptyReplicaGuard.mayStart(new GroupId(group.getId()), others);
+    if (may) {
+      groups.ensure(new GroupId(group.getId()), members.stream().map(RaftNames::of).toList());
+    }
+    return may;
+  }
+
+  /**
+   * Returns whether the session is live. The cluster map may be a second old, so an unknown session
+   * may just be new. In that case the response to a fresh heartbeat decides, not the map, which a
+   * slower, older response may have overwritten.
+   */
+  @Override
+  public CompletableFuture<Boolean> isLive(SessionId session) {
+    return map.isLive(session)
+        ? CompletableFuture.completedFuture(true)
+        : sendHeartbeat().thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
+  }
+
+  /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */
+  public CompletableFuture<Optional<Session>> findSession(int session) {
+    Optional<Session> known = map.session(session);
+    return known.isPresent()
+        ? CompletableFuture.completedFuture(known)
+        : sendHeartbeat().thenApply(reply -> ClusterMap.session(session, reply));
+  }
+}

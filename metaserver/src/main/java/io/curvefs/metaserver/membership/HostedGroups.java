@@ -1,0 +1,209 @@
+package io.curvefs.metaserver.membership;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.coordinator.Coordinator;
+import io.curvefs.metaserver.coordinator.CoordinatorReplica;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.ServerMetrics;
+import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.ReplicaPosition;
+import io.curvefs.metaserver.state.PartitionReplica;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.Partition;
+import io.curvefs.runtime.rpc.HostPort;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The groups that this server has a replica of. Thread-safe. */
+public final class HostedGroups implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(HostedGroups.class);
+  private static final int PARTITIONS_MAX = 100_000;
+
+  private final RaftHost host;
+  private final DataDirectory directory;
+  private final ServerMetrics metrics;
+  private final Coordinator coordinator;
+  private final Predicate<SessionId> mayHaveLeases;
+  private final Map<GroupId, DataGroup> groups = new ConcurrentHashMap<>();
+  private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
+
+  /**
+   * Creates an empty set of groups.
+   *
+   * @param mayHaveLeases see {@link ClusterMap#mayHaveLeases(SessionId)}
+   */
+  public HostedGroups(
+      RaftHost host,
+      DataDirectory directory,
+      ServerMetrics metrics,
+      Coordinator coordinator,
+      Predicate<SessionId> mayHaveLeases) {
+    this.host = host;
+    this.directory = directory;
+    this.metrics = metrics;
+    this.coordinator = coordinator;
+    this.mayHaveLeases = mayHaveLeases;
+  }
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  /**
+   * Starts a group, unless it is already running or this server is shutting down.
+   *
+   * @param members the Raft addresses, used only if the group is new on this server; if empty, the
+   *     replica waits to be added
+   */
+  public synchronized void ensure(GroupId id, List<HostPort> members) throws IOException {
+    if (closed || raft(id) != null) {
+      return;
+    }
+    if (id.equals(GroupId.COORDINATOR)) {
+      RaftGroup<CoordinatorOutcome> raft =
+          host.startGroup(
+              id, directory.group(id), members, new CoordinatorReplica(), metrics.group(id));
+      coordinatorGroup = raft;
+      metrics.registerGroup(raft);
+      coordinator.attachReplica(raft);
+      return;
+    }
+    RaftGroup<Outcome> raft =
+        host.startGroup(
+            id, directory.group(id), members, new PartitionReplica(), metrics.group(id));
+    DataGroup group = new DataGroup(raft, mayHaveLeases);
+    groups.put(id, group);
+    metrics.registerGroup(group, () -> load(group));
+    log.info("group {} is hosted here", id);
+  }
+
+  /** Stops this server's replica of a group, keeping its directory. */
+  synchronized void stop(GroupId id) {
+    RaftGroup<?> raft = raft(id);
+    if (raft == null) {
+      return;
+    }
+    metrics.unregisterGroup(id);
+    if (id.equals(GroupId.COORDINATOR)) {
+      coordinatorGroup = null;
+    } else {
+      groups.remove(id);
+    }
+    raft.close();
+  }
+
+  /** Deletes the directory and log of a stopped group. */
+  synchronized void delete(GroupId id) throws IOException {
+    directory.deleteGroup(id);
+    if (!closed) {
+      host.deleteLog(id);
+    }
+  }
+
+  public @Nullable DataGroup find(GroupId id) {
+    return groups.get(id);
+  }
+
+  public @Nullable RaftGroup<?> raft(GroupId id) {
+    if (id.equals(GroupId.COORDINATOR)) {
+      return coordinatorGroup;
+    }
+    DataGroup group = groups.get(id);
+    return group == null ? null : group.raft();
+  }
+
+  /** Returns all Raft replicas, including the coordinator's. */
+  public List<RaftGroup<?>> rafts() {
+    return Stream.<RaftGroup<?>>concat(
+            Stream.ofNullable(coordinatorGroup), groups.values().stream().map(DataGroup::raft))
+        .toList();
+  }
+
+  public Collection<DataGroup> all() {
+    return groups.values();
+  }
+
+  /**
+   * Returns the leader states that are waiting for sessions that may hold leases from earlier
+   * leaders.
+   */
+  Set<LeaderState> awaitingLeaseRecovery() {
+    return groups.values().stream()
+        .map(DataGroup::leadership)
+        .filter(leadership -> leadership != null && !leadership.leases().isSettled())
+        .collect(Collectors.toUnmodifiableSet());
+  }
+
+  /** Groups whose log here is not empty. */
+  public List<Integer> withEntries() {
+    return groups.values().stream()
+        .filter(group -> group.raft().position().lastIndex() > 0)
+        .map(group -> group.id().value())
+        .toList();
+  }
+
+  /** Returns each group's load according to this server's rows. */
+  List<GroupLoad> loads() {
+    return Stream.concat(
+            Stream.ofNullable(coordinatorGroup).map(group -> replica(group).build()),
+            groups.values().stream().map(HostedGroups::load))
+        .toList();
+  }
+
+  /** Returns a replica's position and size, without the counters from its rows. */
+  public static GroupLoad.Builder replica(RaftGroup<?> group) {
+    ReplicaPosition position = group.position();
+    StateStore.SizeStats figures = group.storeStats();
+    long term = group.leaderTerm();
+    // A follower reports its applied index, because it cannot lead with entries that are only
+    // replicated.
+    GroupLoad.Builder replica =
+        GroupLoad.newBuilder()
+            .setGroup(group.id().value())
+            .setLastIndex(term < 0 ? position.appliedIndex() : position.lastIndex())
+            .setDiskBytes(figures.fileBytes() + figures.memoryBytes());
+    return term < 0 ? replica : replica.setLeader(true).setTerm(term);
+  }
+
+  private static GroupLoad load(DataGroup group) {
+    GroupLoad.Builder load = replica(group.raft()).setRequests(group.requests());
+    LeaderState leadership = group.leadership();
+    if (leadership == null) {
+      return load.clearLeader().build();
+    }
+    for (Row row : group.rows().scan(RowKeys.partitions(), null, PARTITIONS_MAX)) {
+      Partition partition = RowView.parse(row.value(), Partition.parser());
+      load.setInodes(load.getInodes() + partition.getInodes());
+      load.setBytes(load.getBytes() + partition.getBytes());
+    }
+    return load.setLeader(true).build();
+  }
+
+  @Override
+  public synchronized void close() {
+    closed = true;
+    rafts().forEach(RaftGroup::close);
+    coordinatorGroup = null;
+    groups.clear();
+  }
+}

@@ -1,0 +1,276 @@
+package io.curvefs.metaserver.membership;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.node.RaftNames;
+import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.SteerRequest;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Transfers the leadership of this server's groups to other members: one group on command, or all
+ * groups before shutdown. Thread-safe.
+ */
+public final class LeadershipTransfer {
+  private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);
+
+  /** Timeout for transferring all groups before shutdown. */
+  private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
+
+  /**
+   * Maximum number of concurrent transfers. Each is an election, for which all members write to
+   * disk.
+   */
+  private static final int CONCURRENT_TRANSFERS = 16;
+
+  /**
+   * Maximum number of entries that the next leader may still have to apply, during which the group
+   * is blocked. Its reported position is a few milliseconds old.
+   */
+  private static final long MAX_LAG_ENTRIES = 1000;
+
+  private final ServerInfo self;
+  private final Supplier<List<ServerInfo>> servers;
+  private final Supplier<List<RaftGroup<?>>> groups;
+  private final Function<HostPort, CompletableFuture<HelloReply>> greet;
+  private volatile boolean shuttingDown;
+
+  /**
+   * Creates the service.
+   *
+   * @param servers the cluster's servers, as far as they are known
+   * @param groups the groups of which this server has a replica
+   * @param greet sends a hello request to a server, with a timeout of about a second
+   */
+  public LeadershipTransfer(
+      ServerInfo self,
+      Supplier<List<ServerInfo>> servers,
+      Supplier<List<RaftGroup<?>>> groups,
+      Function<HostPort, CompletableFuture<HelloReply>> greet) {
+    this.self = self;
+    this.servers = servers;
+    this.groups = groups;
+    this.greet = greet;
+  }
+
+  /** Returns whether this server is shutting down and must not be given any leadership. */
+  public boolean isShuttingDown() {
+    return shuttingDown;
+  }
+
+  /** Handles a command from the coordinator to a group's leader. */
+  public CompletableFuture<SteerReply> handle(SteerRequest request) {
+    RaftGroup<?> group =
+        groups.get().stream()
+            .filter(one -> one.id().equals(new GroupId(request.getGroup())))
+            .findFirst()
+            .orElse(null);
+    if (group == null || group.leaderTerm() < 0) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    return switch (request.getKindCase()) {
+      case LEAD -> transferTo(group, request.getLead());
+      case CHANGE_MEMBERS ->
+          MembershipChangeHandler.handle(group, request.getChangeMembers(), () -> stepDown(group));
+      case KIND_NOT_SET ->
+          RpcErrors.failedWith(
+              ErrorCode.BAD_REQUEST,
+              "metaserver " + self.getId() + " does not support the request: upgrade it");
+    };
+  }
+
+  private CompletableFuture<SteerReply> transferTo(RaftGroup<?> group, ServerInfo to) {
+    if (to.getId() == self.getId()) {
+      return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
+    }
+    return hello(to)
+        .thenCompose(
+            hello -> {
+              StatusException obstacle = whyCannotLead(group, to, hello);
+              return obstacle == null
+                  ? group.transferLeadership(RaftNames.of(to))
+                  : CompletableFuture.failedFuture(obstacle);
+            })
+        .thenCompose(
+            leads ->
+                leads
+                    ? CompletableFuture.completedFuture(SteerReply.getDefaultInstance())
+                    : CompletableFuture.failedFuture(
+                        wrongState(
+                            "server " + to.getId() + " has not taken over group " + group.id())));
+  }
+
+  private static StatusException wrongState(String why) {
+    return new StatusException(ErrorCode.WRONG_STATE, why);
+  }
+
+  /**
+   * Transfers the leadership of a group that this server is leaving to any other member. Fails with
+   * BUSY while the members are catching up.
+   */
+  private CompletableFuture<Boolean> stepDown(RaftGroup<?> group) {
+    Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked = greetOthers();
+    return CompletableFuture.allOf(asked.values().toArray(CompletableFuture[]::new))
+        .thenCompose(
+            answered -> {
+              List<ServerInfo> candidates = new ArrayList<>();
+              StatusException problem = wrongState("no other server can lead group " + group.id());
+              for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
+                  asked.entrySet()) {
+                StatusException obstacle =
+                    whyCannotLead(group, one.getKey(), one.getValue().join());
+                if (obstacle == null) {
+                  candidates.add(one.getKey());
+                } else if (obstacle.errorCode() == ErrorCode.BUSY) {
+                  problem = obstacle;
+                }
+              }
+              return candidates.isEmpty()
+                  ? CompletableFuture.failedFuture(problem)
+                  : transferToAny(group, candidates);
+            });
+  }
+
+  private Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> greetOthers() {
+    Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked = new LinkedHashMap<>();
+    for (ServerInfo server : servers.get()) {
+      if (server.getId() != self.getId()) {
+        asked.put(server, hello(server));
+      }
+    }
+    return asked;
+  }
+
+  /** Sends a hello request. The result is null if the server does not respond. */
+  private CompletableFuture<@Nullable HelloReply> hello(ServerInfo server) {
+    return greet
+        .apply(LeaderClient.address(server))
+        .<@Nullable HelloReply>handle((reply, failure) -> reply);
+  }
+
+  /**
+   * Returns why a server cannot lead a group right now, or null if it can. The error is BUSY if it
+   * will be able to soon.
+   */
+  private static @Nullable StatusException whyCannotLead(
+      RaftGroup<?> group, ServerInfo server, @Nullable HelloReply hello) {
+    String name = "server " + server.getId();
+    if (hello == null) {
+      return wrongState(name + " does not respond");
+    }
+    if (hello.getEnding()) {
+      return wrongState(name + " is shutting down");
+    }
+    if (hello.getReplicasCount() == 0) {
+      return null; // an earlier version does not report its position, so it may be lagging
+    }
+    for (GroupLoad replica : hello.getReplicasList()) {
+      if (replica.getGroup() == group.id().value()) {
+        long lacks = group.position().lastIndex() - replica.getLastIndex();
+        return lacks <= MAX_LAG_ENTRIES
+            ? null
+            : new StatusException(
+                ErrorCode.BUSY,
+                "%s is %s entries behind in group %s: it is catching up"
+                    .formatted(name, lacks, group.id()));
+      }
+    }
+    return wrongState(name + " has no replica of group " + group.id());
+  }
+
+  /**
+   * Transfers the leadership of all groups, so that none waits for an election after this server
+   * stops. Returns when that is done or has failed, and immediately if there are no other servers.
+   */
+  public void transferAllForShutdown() {
+    shuttingDown = true;
+    List<RaftGroup<?>> led = groups.get().stream().filter(one -> one.leaderTerm() >= 0).toList();
+    Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked =
+        led.isEmpty() ? Map.of() : greetOthers();
+    if (asked.isEmpty()) {
+      return;
+    }
+    long begun = System.nanoTime();
+    Map<ServerInfo, HelloReply> others = new LinkedHashMap<>();
+    asked.forEach(
+        (server, answer) -> {
+          HelloReply hello = answer.join();
+          if (hello != null) {
+            others.put(server, hello);
+          }
+        });
+    Map<Integer, Integer> leads = new HashMap<>();
+    others.forEach(
+        (server, hello) ->
+            leads.put(
+                server.getId(),
+                (int) hello.getReplicasList().stream().filter(GroupLoad::getLeader).count()));
+    int left = led.size();
+    for (int from = 0; from < led.size(); from += CONCURRENT_TRANSFERS) {
+      List<CompletableFuture<Boolean>> some = new ArrayList<>();
+      for (RaftGroup<?> group :
+          led.subList(from, Math.min(led.size(), from + CONCURRENT_TRANSFERS))) {
+        List<ServerInfo> candidates =
+            others.keySet().stream()
+                .filter(server -> whyCannotLead(group, server, others.get(server)) == null)
+                .sorted(Comparator.comparingInt(server -> leads.getOrDefault(server.getId(), 0)))
+                .toList();
+        if (!candidates.isEmpty()) {
+          leads.merge(candidates.get(0).getId(), 1, Integer::sum);
+          some.add(transferToAny(group, candidates));
+        }
+      }
+      Duration rest = SHUTDOWN_TIMEOUT.minusNanos(System.nanoTime() - begun);
+      try {
+        CompletableFuture.allOf(some.toArray(CompletableFuture[]::new))
+            .orTimeout(Math.max(0, rest.toMillis()), TimeUnit.MILLISECONDS)
+            .join();
+      } catch (RuntimeException e) {
+        log.warn(
+            "leadership of some groups was not transferred within {}: the other servers will"
+                + " hold an election",
+            SHUTDOWN_TIMEOUT);
+        return;
+      }
+      left -= (int) some.stream().filter(CompletableFuture::join).count();
+    }
+    log.info(
+        "transferred leadership of {} of {} groups in {} ms",
+        led.size() - left,
+        led.size(),
+        Duration.ofNanos(System.nanoTime() - begun).toMillis());
+  }
+
+  private static CompletableFuture<Boolean> transferToAny(
+      RaftGroup<?> group, List<ServerInfo> servers) {
+    return group
+        .transferLeadership(RaftNames.of(servers.get(0)))
+        .thenComposeAsync( // not on the group's own thread, which must keep running
+            leads ->
+                leads || servers.size() == 1
+                    ? CompletableFuture.completedFuture(leads)
+                    : transferToAny(group, servers.subList(1, servers.size())));
+  }
+}

@@ -1,0 +1,109 @@
+package io.curvefs.metaserver.membership;
+
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.ChangeMembers;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.ReplicaMove;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.SteerRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletionException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * This server's part in replica moves: creates empty replicas that wait for their group's leader,
+ * and removes replicas that are no longer members. Single-threaded.
+ */
+record LocalReplicaReconciler(
+    ServerInfo self,
+    LeaderClient leaders,
+    ClusterMap map,
+    HostedGroups groups,
+    EmptyReplicaGuard rejoining) {
+  private static final Logger log = LoggerFactory.getLogger(LocalReplicaReconciler.class);
+  private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(2);
+
+  /**
+   * Creates and removes replicas to match the cluster map.
+   *
+   * @return whether a replica was created
+   */
+  boolean reconcile() throws IOException {
+    boolean hasBegun = false;
+    List<Integer> incoming =
+        map.moves().stream()
+            .filter(move -> move.getAdd() == self.getId())
+            .map(ReplicaMove::getGroup)
+            .toList();
+    for (int group : incoming) {
+      GroupId id = new GroupId(group);
+      if (groups.raft(id) == null && rejoining.mayJoin(id)) {
+        groups.ensure(id, List.of());
+        hasBegun = true;
+      }
+    }
+    for (GroupInfo group : map.groups()) {
+      if (!incoming.contains(group.getId())) {
+        removeIfNotMember(new GroupId(group.getId()), group.getServersList());
+      }
+    }
+    if (!incoming.contains(GroupId.COORDINATOR.value())) {
+      removeIfNotMember(GroupId.COORDINATOR, map.coordinators());
+    }
+    return hasBegun;
+  }
+
+  /**
+   * Removes the local replica if this server is no longer a member of the group.
+   *
+   * @param members the member servers, or empty if unknown
+   */
+  private void removeIfNotMember(GroupId group, List<Integer> members) throws IOException {
+    if (groups.raft(group) != null
+        && !members.isEmpty()
+        && !members.contains(self.getId())
+        && isConfirmedNonMember(group)) {
+      remove(group);
+    }
+  }
+
+  /**
+   * Stops and deletes a replica. A member must never lose entries that it has acknowledged, so the
+   * leader is queried again after the replica has stopped and can acknowledge nothing more. If the
+   * server is re-added later, it starts from the state that exists then.
+   */
+  private void remove(GroupId group) throws IOException {
+    groups.stop(group);
+    if (isConfirmedNonMember(group)) {
+      groups.delete(group);
+      log.info("the replica of group {} was removed from this server", group);
+    } else {
+      groups.ensure(group, List.of()); // its log determines the members
+    }
+  }
+
+  /** Returns whether the group's leader confirms that this server is not a member. */
+  private boolean isConfirmedNonMember(GroupId group) {
+    SteerRequest query =
+        SteerRequest.newBuilder()
+            .setGroup(group.value())
+            .setChangeMembers(ChangeMembers.newBuilder().setRemoved(self).setLook(true))
+            .build();
+    try {
+      return !leaders
+          .call(group, RpcMethod.STEER, query, SteerReply.class, Deadline.in(RESPONSE_TIMEOUT))
+          .join()
+          .getHasRemoved();
+    } catch (CompletionException e) {
+      log.debug("cannot query the members of group {}", group, e);
+      return false;
+    }
+  }
+}

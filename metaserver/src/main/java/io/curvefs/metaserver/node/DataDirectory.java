@@ -1,0 +1,467 @@
+package io.curvefs.metaserver.node;
+
+import io.curvefs.id.GroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.backup.RestoredDirectory;
+import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import java.io.IOException;
+import java.io.Reader;
+import java.io.Writer;
+import java.nio.channels.FileChannel;
+import java.nio.channels.FileLock;
+import java.nio.channels.OverlappingFileLockException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.Base64;
+import java.util.Collection;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Properties;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A metaserver's data directory. Only one process may use it at a time, and once a file system has
+ * been created it can never be used by another server or cluster. Holds {@code
+ * identity.properties}, {@code groups/N/} and {@code groups/log/}. Thread-safe.
+ */
+public final class DataDirectory implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
+  private static final String IDENTITY = "identity.properties";
+  private static final String GROUPS = "groups";
+
+  /** Suffix of a group directory that is being deleted. */
+  private static final String DELETING_SUFFIX = ".gone";
+
+  private static final String ID = "server.id";
+  private static final String CLUSTER = "cluster.uuid";
+
+  /**
+   * The cluster's initial servers with their original addresses. Absent if this server joined
+   * later.
+   */
+  private static final String PEERS = "peers";
+
+  /** The value of {@code --peers} at the last start, used to detect changes. */
+  private static final String PEERS_LAST = "peers.last";
+
+  private static final String RAFT_TAG = "raft.tag";
+  private static final String RAFT_NAME = "raft.name";
+
+  /** The UUID of the directory itself, set if its server joins an existing cluster. */
+  private static final String UUID_JOINING = "directory.uuid";
+
+  /** Key prefix, followed by a server ID, for that server's address and Raft name. */
+  private static final String KNOWN = "known.";
+
+  /**
+   * Present until this server learns of a file system. Until then, its ID and peers can be
+   * corrected.
+   */
+  private static final String UNUSED = "unused";
+
+  /**
+   * The highest group number of which this server may have had a replica. Absent if unknown,
+   * because the directory may have replaced a lost one.
+   */
+  private static final String GROUPS_KNOWN = "groups.known";
+
+  /**
+   * A {@link KeptKey} in base64. Absent if authentication is disabled or this server does not know
+   * yet.
+   */
+  private static final String KEY = "key";
+
+  private final Path root;
+  private final FileChannel lockFile;
+  private final Properties identity;
+
+  private DataDirectory(Path root, FileChannel lockFile, Properties identity) {
+    this.root = root;
+    this.lockFile = lockFile;
+    this.identity = identity;
+  }
+
+  /**
+   * Locks and opens the directory, creating it if absent.
+   *
+   * @throws IOException with a one-line message that names the directory and the fix
+   */
+  public static DataDirectory open(MetaServerConfig config) throws IOException {
+    Path root = config.dataDirectory();
+    Files.createDirectories(
+        root, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    FileChannel lockFile =
+        FileChannel.open(root.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+    try {
+      lock(root, lockFile);
+      Properties identity = read(root);
+      String id = config.id().toString();
+      String peers = text(config.peers());
+      if (isUsed(identity)) {
+        requireId(root, identity, config.id());
+      } else {
+        String begunAs = config.join().isEmpty() ? peers : "";
+        if (!identity.isEmpty()
+            && !(id.equals(identity.get(ID)) && begunAs.equals(identity.getProperty(PEERS, "")))) {
+          setAside(root, identity, config);
+          identity.clear();
+        }
+        if (identity.isEmpty()) {
+          initializeIdentity(identity, config);
+        }
+      }
+      // an initial server, or a directory of an earlier version
+      if (!identity.containsKey(RAFT_NAME)) {
+        Map<ServerId, HostPort> first = MetaServerConfig.parsePeers(identity.getProperty(PEERS));
+        identity.putIfAbsent(RAFT_TAG, tag(identity.getProperty(PEERS)));
+        HostPort own =
+            Objects.requireNonNull(first.get(config.id()), "checked when it was written");
+        identity.setProperty(RAFT_NAME, RaftNames.ofInitialServer(own).toString());
+        first.forEach(
+            (server, address) ->
+                putServer(
+                    identity,
+                    info(server, address, RaftNames.ofInitialServer(address).toString())));
+      }
+      applyChangedPeers(identity, config);
+      finishDeletions(root);
+      DataDirectory directory = new DataDirectory(root, lockFile, identity);
+      directory.save();
+      return directory;
+    } catch (IOException e) {
+      lockFile.close();
+      throw e;
+    }
+  }
+
+  private static void initializeIdentity(Properties identity, MetaServerConfig config) {
+    identity.setProperty(ID, config.id().toString());
+    if (config.join().isEmpty()) {
+      identity.setProperty(PEERS, text(config.peers()));
+      identity.setProperty(UNUSED, "true");
+      // a tag derived from --peers would make it a member again after it loses its disk
+      if (config.peers().size() == 1) {
+        identity.setProperty(RAFT_TAG, "curvefs-" + UUID.randomUUID());
+      }
+    } else {
+      identity.setProperty(UUID_JOINING, UUID.randomUUID().toString());
+      identity.setProperty(RAFT_NAME, RaftNames.ofJoinedServer(config.id()).toString());
+    }
+  }
+
+  /**
+   * Derives the tag that is part of every Raft group's name on the wire, so that different clusters
+   * cannot exchange messages. The initial servers compute it before the cluster exists.
+   */
+  private static String tag(String peers) {
+    try {
+      byte[] digest =
+          MessageDigest.getInstance("SHA-256").digest(peers.getBytes(StandardCharsets.UTF_8));
+      return "curvefs-" + HexFormat.of().formatHex(digest, 0, 4);
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException("every Java has SHA-256", e);
+    }
+  }
+
+  private static ServerInfo info(ServerId id, HostPort address, String raftName) {
+    return ServerInfo.newBuilder()
+        .setId(id.value())
+        .setHost(address.host())
+        .setPort(address.port())
+        .setRaftName(raftName)
+        .build();
+  }
+
+  private static void putServer(Properties identity, ServerInfo server) {
+    identity.setProperty(
+        KNOWN + server.getId(), LeaderClient.address(server) + " " + RaftNames.of(server));
+  }
+
+  /**
+   * Applies the addresses in {@code --peers} that changed since the last start. They override those
+   * learned from the cluster, because servers may have moved while all were stopped. Unchanged
+   * entries may be stale and are ignored. This server's own address is stored only once it has been
+   * accepted.
+   */
+  private static void applyChangedPeers(Properties identity, MetaServerConfig config) {
+    String last = identity.getProperty(PEERS_LAST, identity.getProperty(PEERS, ""));
+    Map<ServerId, HostPort> before = last.isEmpty() ? Map.of() : MetaServerConfig.parsePeers(last);
+    for (ServerInfo known : servers(identity)) {
+      ServerId id = new ServerId(known.getId());
+      HostPort now = config.peers().get(id);
+      if (now != null && !now.equals(before.get(id)) && !id.equals(config.id())) {
+        putServer(identity, known.toBuilder().setHost(now.host()).setPort(now.port()).build());
+      }
+    }
+    identity.setProperty(PEERS_LAST, text(config.peers()));
+  }
+
+  private static List<ServerInfo> servers(Properties identity) {
+    return identity.stringPropertyNames().stream()
+        .filter(name -> name.startsWith(KNOWN))
+        .map(
+            name -> {
+              String[] fields = identity.getProperty(name).split(" ", 2);
+              ServerId id = new ServerId(Integer.parseInt(name.substring(KNOWN.length())));
+              return info(id, HostPort.parse(fields[0]), fields[1]);
+            })
+        .toList();
+  }
+
+  private static void lock(Path root, FileChannel lockFile) throws IOException {
+    FileLock lock;
+    try {
+      lock = lockFile.tryLock();
+    } catch (OverlappingFileLockException e) {
+      lock = null;
+    }
+    if (lock == null) {
+      throw new IOException(
+          "another metaserver is running on " + root + ": stop it, or use a different --data-dir");
+    }
+  }
+
+  /** Reads the identity, which is empty if the directory is missing or has never been used. */
+  private static Properties read(Path root) throws IOException {
+    Properties identity = new Properties();
+    Path file = root.resolve(IDENTITY);
+    if (Files.exists(file)) {
+      try (Reader reader = Files.newBufferedReader(file)) {
+        identity.load(reader);
+      }
+    }
+    return identity;
+  }
+
+  /**
+   * Whether a server of a formed cluster has run on the directory, or a cluster was restored to it.
+   */
+  public static boolean isEstablished(Path root) throws IOException {
+    return read(root).containsKey(CLUSTER) || RestoredDirectory.isRestored(root);
+  }
+
+  private static boolean isUsed(Properties identity) {
+    return identity.containsKey(CLUSTER) && !identity.containsKey(UNUSED);
+  }
+
+  /**
+   * Moves the groups aside after a first start with a mistyped ID or peers. Deletes nothing,
+   * because the replicas may hold file systems that the server has not learned of.
+   */
+  private static void setAside(Path root, Properties identity, MetaServerConfig config)
+      throws IOException {
+    Path groups = root.resolve(GROUPS);
+    if (Files.exists(groups)) {
+      Path aside =
+          IntStream.iterate(1, number -> number + 1)
+              .mapToObj(number -> root.resolve("unused-" + GROUPS + "-" + number))
+              .filter(path -> !Files.exists(path))
+              .findFirst()
+              .orElseThrow();
+      Files.move(groups, aside);
+    }
+    log.warn(
+        "{} was initialized as server {} of {} but has no file system; reinitializing it"
+            + " as server {} of {}",
+        root,
+        identity.getProperty(ID),
+        identity.getProperty(PEERS, "a cluster that it has not joined"),
+        config.id(),
+        config.join().isEmpty() ? text(config.peers()) : "the cluster of " + config.join());
+  }
+
+  private static void requireId(Path root, Properties identity, ServerId id) throws IOException {
+    String owner = identity.getProperty(ID, "");
+    if (!owner.equals(id.toString())) {
+      throw new IOException(
+          "%s belongs to server %s, not %s: pass --id %s, or the --data-dir of server %s"
+              .formatted(root, owner, id, owner, id));
+    }
+  }
+
+  private static String text(Map<ServerId, HostPort> peers) {
+    Map<Integer, HostPort> sorted = new TreeMap<>();
+    peers.forEach((id, address) -> sorted.put(id.value(), address));
+    return sorted.entrySet().stream()
+        .map(peer -> peer.getKey() + "=" + peer.getValue())
+        .collect(Collectors.joining(","));
+  }
+
+  private void save() throws IOException {
+    Path file = root.resolve(IDENTITY);
+    Path next = root.resolve(IDENTITY + ".new");
+    try (Writer writer = Files.newBufferedWriter(next)) {
+      Files.setPosixFilePermissions(next, PosixFilePermissions.fromString("rw-------"));
+      identity.store(writer, "Which server and cluster this directory belongs to");
+    } catch (IOException e) {
+      throw new IOException(
+          "cannot write "
+              + next
+              + " ("
+              + e.getMessage()
+              + "): free up space there if the disk is full",
+          e);
+    }
+    DiskFiles.force(next);
+    Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+  }
+
+  /** Returns the cluster's UUID, which is empty until the server has joined. */
+  public synchronized String clusterUuid() {
+    return identity.getProperty(CLUSTER, "");
+  }
+
+  public synchronized void joined(String clusterUuid) throws IOException {
+    identity.setProperty(CLUSTER, clusterUuid);
+    save();
+  }
+
+  public synchronized KeptKey key() throws IOException {
+    try {
+      return KeptKey.parseFrom(Base64.getDecoder().decode(identity.getProperty(KEY, "")));
+    } catch (IOException | IllegalArgumentException e) {
+      throw new IOException(
+          "the line '%s' of %s is damaged: copy it from another metaserver of the cluster"
+              .formatted(KEY, root.resolve(IDENTITY)),
+          e);
+    }
+  }
+
+  public synchronized void saveKey(KeptKey key) throws IOException {
+    identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
+    save();
+    DiskFiles.force(root);
+  }
+
+  /** Returns whether this server has joined, or is about to join, an existing cluster. */
+  public boolean isJoining() {
+    return !uuid().isEmpty();
+  }
+
+  /**
+   * Returns the directory's UUID if this server joins or has joined an existing cluster, otherwise
+   * an empty string.
+   */
+  public synchronized String uuid() {
+    return identity.getProperty(UUID_JOINING, "");
+  }
+
+  /** Returns the prefix of the cluster's Raft group names. */
+  public synchronized String raftTag() {
+    return identity.getProperty(RAFT_TAG);
+  }
+
+  /** Returns this server's name in Raft groups. */
+  public synchronized HostPort raftName() {
+    return HostPort.parse(identity.getProperty(RAFT_NAME));
+  }
+
+  /**
+   * Stores the cluster's Raft tag and this server's Raft name, which a server with a new disk must
+   * learn from another server.
+   */
+  public synchronized void adopt(String raftTag, HostPort raftName) throws IOException {
+    identity.setProperty(RAFT_TAG, raftTag);
+    identity.setProperty(RAFT_NAME, raftName.toString());
+    save();
+  }
+
+  /** Returns the cluster's servers with their addresses and Raft names. */
+  public synchronized List<ServerInfo> servers() {
+    return servers(identity);
+  }
+
+  public synchronized void saveServers(Collection<ServerInfo> servers) throws IOException {
+    Map<Object, Object> before = Map.copyOf(identity);
+    identity.keySet().removeIf(key -> key.toString().startsWith(KNOWN));
+    servers.forEach(server -> putServer(identity, server));
+    if (!before.equals(identity)) {
+      save();
+    }
+  }
+
+  /** Records that a file system exists, which binds the directory to this server permanently. */
+  public synchronized void markUsed() throws IOException {
+    if (identity.remove(UNUSED) != null) {
+      save();
+    }
+  }
+
+  public Path group(GroupId group) {
+    return root.resolve(GROUPS).resolve(group.toString());
+  }
+
+  /**
+   * Returns the directory of the shared Raft logs. It is beside the group directories so that they
+   * are moved together.
+   */
+  public Path logs() {
+    return root.resolve(GROUPS).resolve("log");
+  }
+
+  /** Whether it is certain that this server has never hosted the group. */
+  public synchronized boolean isNew(GroupId group) {
+    String known = identity.getProperty(GROUPS_KNOWN);
+    return known != null && group.value() > Integer.parseInt(known) && !has(group);
+  }
+
+  /** Records that this server hosts all of its assigned groups up to the given number. */
+  public synchronized void markHostedUpTo(int last) throws IOException {
+    String known = Integer.toString(last);
+    if (!known.equals(identity.setProperty(GROUPS_KNOWN, known))) {
+      save();
+    }
+  }
+
+  /** Whether this server has hosted the group before. */
+  public boolean has(GroupId group) {
+    return Files.exists(group(group));
+  }
+
+  /** Deletes the directory of a group that this server no longer hosts. */
+  public void deleteGroup(GroupId group) throws IOException {
+    Path gone = root.resolve(GROUPS).resolve(group + DELETING_SUFFIX);
+    Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
+    DiskFiles.deleteTree(gone);
+  }
+
+  /** Finishes deletions that were interrupted by a process exit. */
+  private static void finishDeletions(Path root) throws IOException {
+    for (Path group : DiskFiles.list(root.resolve(GROUPS))) {
+      if (group.toString().endsWith(DELETING_SUFFIX)) {
+        DiskFiles.deleteTree(group);
+      }
+    }
+  }
+
+  /** Groups that this server has hosted before. */
+  public List<GroupId> groups() throws IOException {
+    return DiskFiles.list(root.resolve(GROUPS)).stream()
+        .map(path -> path.getFileName().toString())
+        .filter(name -> name.matches("\\d+"))
+        .map(name -> new GroupId(Integer.parseInt(name)))
+        .toList();
+  }
+
+  @Override
+  public void close() throws IOException {
+    lockFile.close();
+  }
+}

@@ -1,0 +1,253 @@
+package io.curvefs.metaserver.node;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.raft.GroupMetrics;
+import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.ReplicaPosition;
+import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.metrics.LatencyTimers;
+import io.curvefs.runtime.metrics.MeterValues;
+import io.curvefs.runtime.metrics.ProcessLabels;
+import io.curvefs.runtime.metrics.ProcessMeters;
+import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.space.VolumeLayout;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.Timer;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
+
+/**
+ * The meters of a metaserver, listed in docs/reference/metrics.md. They can be read at any time:
+ * after {@link #close}, which is called before the stores are closed, the gauges return NaN.
+ * Thread-safe.
+ */
+public final class ServerMetrics implements AutoCloseable {
+  /** Limits on the number of rows counted and on how often, because counting scans them. */
+  private static final int ROWS_COUNTED_MAX = 10_000;
+
+  private static final Duration ROWS_COUNTED_EVERY = Duration.ofSeconds(10);
+
+  private final MeterRegistry registry;
+  private final Map<String, Timer> requests = new ConcurrentHashMap<>();
+
+  /**
+   * Read-locked while a gauge is read. Most gauges query RocksDB, whose native memory may be freed
+   * after close.
+   */
+  private final ReentrantReadWriteLock reading = new ReentrantReadWriteLock();
+
+  private boolean closed;
+
+  /** Gauges of the groups that are hosted here. */
+  private final Map<GroupId, List<Gauge>> hosted = new ConcurrentHashMap<>();
+
+  public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
+    this.registry = registry;
+    ProcessLabels.registerServer(registry, config.id().value());
+    ProcessMeters.register(registry);
+    gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
+  }
+
+  /** Records the latency of a completed or rejected request. Long polls are excluded. */
+  public void recordRequest(RpcMethod method, MessageLite request, long nanos) {
+    if (method == RpcMethod.KEEP_OPEN && ((KeepOpenRequest) request).getWaitMillis() > 0) {
+      return;
+    }
+    requests
+        .computeIfAbsent(
+            operation(method, request),
+            operation ->
+                LatencyTimers.timer(registry, "curvefs.server.requests", "operation", operation))
+        .record(nanos, TimeUnit.NANOSECONDS);
+  }
+
+  private static String operation(RpcMethod method, MessageLite request) {
+    return switch (method) {
+      case READ -> ((ReadRequest) request).getKindCase().name();
+      case MUTATE -> ((MutateRequest) request).getKindCase().name();
+      case PARTICIPATE -> ((ParticipateRequest) request).getKindCase().name();
+      case COORDINATE -> ((CoordinateRequest) request).getKindCase().name();
+      case KEEP_OPEN, HELLO, STATS, BACKUP, STEER, ENTER, KEY -> method.name();
+    };
+  }
+
+  /** Creates the metrics of a group that is about to be hosted on this server. */
+  public GroupMetrics group(GroupId group) {
+    String tag = group.toString();
+    Map<LogEntry.BodyCase, Counter> entries = new ConcurrentHashMap<>();
+    Timer commits = LatencyTimers.timer(registry, "curvefs.raft.commits", "group", tag);
+    Timer applies = LatencyTimers.timer(registry, "curvefs.raft.applies", "group", tag);
+    Timer logWrites = LatencyTimers.timer(registry, "curvefs.raft.log.writes", "group", tag);
+    return new GroupMetrics() {
+      @Override
+      public void applied(LogEntry.BodyCase kind) {
+        entries
+            .computeIfAbsent(
+                kind, k -> registry.counter("curvefs.raft.entries", "group", tag, "kind", k.name()))
+            .increment();
+      }
+
+      @Override
+      public void committed(long nanos) {
+        commits.record(nanos, TimeUnit.NANOSECONDS);
+      }
+
+      @Override
+      public void batchApplied(long nanos) {
+        applies.record(nanos, TimeUnit.NANOSECONDS);
+      }
+
+      @Override
+      public void logWritten(long nanos) {
+        logWrites.record(nanos, TimeUnit.NANOSECONDS);
+      }
+    };
+  }
+
+  /** Registers the gauges of a hosted group. */
+  public void registerGroup(RaftGroup<?> group) {
+    position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
+    gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
+    position("curvefs.raft.term", group, ReplicaPosition::term);
+    position("curvefs.raft.last.index", group, ReplicaPosition::lastIndex);
+    position("curvefs.raft.committed.index", group, ReplicaPosition::committedIndex);
+    position("curvefs.raft.applied.index", group, ReplicaPosition::appliedIndex);
+    gauge("curvefs.raft.log.bytes", group.id(), group::logBytes);
+    store("curvefs.store.file.bytes", group, StateStore.SizeStats::fileBytes);
+    store("curvefs.store.memory.bytes", group, StateStore.SizeStats::memoryBytes);
+    store("curvefs.store.rows", group, StateStore.SizeStats::rows);
+  }
+
+  /**
+   * Registers the gauges of a hosted data group. Leader-only values are 0 on followers, so that the
+   * sum over all servers is correct.
+   */
+  public void registerGroup(DataGroup group, Supplier<GroupLoad> load) {
+    registerGroup(group.raft());
+    gauge("curvefs.group.inodes", group.id(), () -> load.get().getInodes());
+    gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
+    gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
+    gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
+    space("total", group, SpaceRows.HeldBlockGroupRow::usableBlocks);
+    space("used", group, SpaceRows.HeldBlockGroupRow::fileBlocks);
+    space("reserved", group, SpaceRows.HeldBlockGroupRow::sessionBlocks);
+    space("quarantined", group, held -> held.group().getQuarantined());
+    gauge(
+        "curvefs.group.open.files",
+        group.id(),
+        () -> {
+          LeaderState leadership = group.leadership();
+          return leadership == null ? 0 : leadership.opens().size();
+        });
+  }
+
+  /** Registers a gauge of bytes in the group's block groups, across all file systems. */
+  private void space(
+      String what, DataGroup group, ToLongFunction<SpaceRows.HeldBlockGroupRow> blocks) {
+    LongSupplier bytes =
+        () ->
+            group.leadership() == null
+                ? 0
+                : VolumeLayout.BLOCK_BYTES
+                    * SpaceRows.ofAllFileSystems(group.rows()).stream().mapToLong(blocks).sum();
+    gauge(
+        "curvefs.space." + what + ".bytes",
+        group.id(),
+        new CachedGauge(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
+  }
+
+  private static LongSupplier rows(DataGroup group, byte[] prefix) {
+    return new CachedGauge(
+        () ->
+            group.leadership() == null
+                ? 0
+                : group.rows().scan(prefix, null, ROWS_COUNTED_MAX).size(),
+        ROWS_COUNTED_EVERY,
+        System::nanoTime);
+  }
+
+  private void position(String name, RaftGroup<?> group, ToLongFunction<ReplicaPosition> value) {
+    gauge(name, group.id(), () -> value.applyAsLong(group.position()));
+  }
+
+  private void store(String name, RaftGroup<?> group, ToLongFunction<StateStore.SizeStats> value) {
+    gauge(name, group.id(), () -> value.applyAsLong(group.storeStats()));
+  }
+
+  private void gauge(String name, GroupId group, LongSupplier value) {
+    List<Gauge> ofGroup = hosted.computeIfAbsent(group, absent -> new CopyOnWriteArrayList<>());
+    ofGroup.add(
+        gauge(name, Tags.of("group", group.toString()), () -> hosted.get(group) == ofGroup, value));
+  }
+
+  /** Registers a process-wide gauge. */
+  public void gauge(String name, LongSupplier value) {
+    gauge(name, Tags.empty(), () -> true, value);
+  }
+
+  private Gauge gauge(String name, Tags tags, BooleanSupplier isThere, LongSupplier value) {
+    return Gauge.builder(name, () -> whileOpen(isThere, value)).tags(tags).register(registry);
+  }
+
+  /** Removes the gauges of a group that is about to be closed. Waits for reads in progress. */
+  public void unregisterGroup(GroupId group) {
+    reading.writeLock().lock();
+    try {
+      List<Gauge> ofGroup = hosted.remove(group);
+      if (ofGroup != null) {
+        ofGroup.forEach(registry::remove);
+      }
+    } finally {
+      reading.writeLock().unlock();
+    }
+  }
+
+  private double whileOpen(BooleanSupplier isThere, LongSupplier value) {
+    reading.readLock().lock();
+    try {
+      return closed || !isThere.getAsBoolean() ? Double.NaN : value.getAsLong();
+    } finally {
+      reading.readLock().unlock();
+    }
+  }
+
+  /** Returns all meter values, keyed by {@code name{tag=value,...}}. */
+  public Map<String, Double> values() {
+    return MeterValues.of(registry);
+  }
+
+  /** Disables the gauges. Waits for reads in progress. */
+  @Override
+  public void close() {
+    reading.writeLock().lock();
+    try {
+      closed = true;
+    } finally {
+      reading.writeLock().unlock();
+    }
+  }
+}

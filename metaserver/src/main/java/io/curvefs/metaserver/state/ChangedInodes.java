@@ -1,0 +1,77 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.LogEntry;
+import java.util.Collection;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/** Determines the inodes whose attributes, data or directory entries are changed by effects. */
+public final class ChangedInodes {
+  private ChangedInodes() {}
+
+  /**
+   * Returns the changed inodes that a client may have cached, which excludes newly created ones.
+   */
+  public static Collection<InodeId> of(List<Effect> effects) {
+    Set<InodeId> changed = new LinkedHashSet<>();
+    for (Effect effect : effects) {
+      numbers(effect).map(InodeId::new).forEach(changed::add);
+    }
+    return changed;
+  }
+
+  /** Returns the inodes changed by an entry that is not part of a transaction. */
+  public static Collection<InodeId> of(LogEntry entry) {
+    return entry.hasFreeCut() // the file's allocated size shrinks
+        ? List.of(new InodeId(entry.getFreeCut().getInode()))
+        : of(entry.getMutation().getEffectsList());
+  }
+
+  /** Returns the changed inodes including new ones, whose IDs must already be allocated. */
+  public static Collection<InodeId> withNew(List<Effect> effects) {
+    Collection<InodeId> changed = of(effects);
+    for (Effect effect : effects) {
+      if (effect.hasInsertInode()) {
+        changed.add(new InodeId(effect.getInsertInode().getInode().getId()));
+      }
+    }
+    return changed;
+  }
+
+  private static Stream<Long> numbers(Effect effect) {
+    return switch (effect.getKindCase()) {
+      case INSERT_DENTRY -> Stream.of(effect.getInsertDentry().getParent());
+      case REMOVE_DENTRY -> Stream.of(effect.getRemoveDentry().getParent());
+      case REPLACE_DENTRY -> Stream.of(effect.getReplaceDentry().getParent());
+      case REMOVE_DIRECTORY -> Stream.of(effect.getRemoveDirectory().getInode());
+      case CHANGE_LINKS -> Stream.of(effect.getChangeLinks().getInode());
+      case REPARENT -> Stream.of(effect.getReparent().getInode());
+      case SET_ATTRIBUTES -> Stream.of(effect.getSetAttributes().getInode());
+      case COMMIT_EXTENTS -> Stream.of(effect.getCommitExtents().getInode());
+      case REPLACE_EXTENTS -> Stream.of(effect.getReplaceExtents().getInode());
+      case SET_XATTR -> Stream.of(effect.getSetXattr().getInode());
+      case REMOVE_XATTR -> Stream.of(effect.getRemoveXattr().getInode());
+      case COMMIT_BLOCKS -> Stream.of(effect.getCommitBlocks().getInode());
+      case PUNCH_HOLE -> Stream.of(effect.getPunchHole().getInode());
+      case RESTORE_INODE -> Stream.of(effect.getRestoreInode().getInode());
+      case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList().stream();
+      case SET_RIGHTS -> Stream.of(effect.getSetRights().getInode());
+      case PROMISE -> Stream.of(effect.getPromise().getInode());
+      case SET_QUOTA -> Stream.of(effect.getSetQuota().getDirectory());
+      case SET_TREES -> Stream.of(effect.getSetTrees().getInode());
+      case INSERT_INODE,
+          SET_LOCK,
+          SHARE_CHUNKS,
+          RECOUNT,
+          HOLD_RENAME_LOCK,
+          RESERVE_BLOCKS,
+          RETURN_BLOCKS,
+          KIND_NOT_SET ->
+          Stream.of();
+    };
+  }
+}

@@ -1,0 +1,233 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BlockExtent;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Cut;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Garbage;
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeLayout;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Updates the chunk rows of files. Objects removed from a row become garbage, and removed blocks
+ * are quarantined, in the same entry, so nothing leaks and nothing is deleted while in use.
+ * Invariant: an inode's allocated bytes equal the sum over its rows.
+ */
+final class ChunkTable {
+  /** One past the highest possible chunk index. */
+  static final int END = ChunkLayout.chunkCount(ChunkLayout.FILE_BYTES_MAX);
+
+  private static final int ROWS_PER_SCAN = 128;
+  private static final byte[] EMPTY_VALUE = new byte[0];
+
+  private final WriteSet rows;
+  private final int fileSystem;
+  private final InodeTable inodes;
+  private final SpaceTable space;
+  private final long logIndex;
+  private final NamespaceRows namespace;
+
+  /** Objects removed from the rows and not yet collected. */
+  private BlockSet objects = new BlockSet();
+
+  /** Whether other files may refer to some of the objects. */
+  private boolean areShared;
+
+  private final List<BlockRange> blocks = new ArrayList<>();
+
+  ChunkTable(WriteSet rows, int fileSystem, InodeTable inodes, SpaceTable space, long logIndex) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+    this.inodes = inodes;
+    this.space = space;
+    this.logIndex = logIndex;
+    this.namespace = new NamespaceRows(rows, fileSystem);
+  }
+
+  /**
+   * Returns the file's current chunk. If the row belongs to a pending truncation, frees it first.
+   */
+  Chunk chunk(Inode.Builder inode, int index) throws ConditionFailedException {
+    Chunk chunk = namespace.chunkRow(new InodeId(inode.getId()), index);
+    if (chunk == null) {
+      return Chunk.getDefaultInstance();
+    }
+    if (PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)) {
+      remove(inode, index, chunk);
+      return Chunk.getDefaultInstance();
+    }
+    return chunk;
+  }
+
+  /** Replaces the extents of a chunk. */
+  void putExtents(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
+      throws ConditionFailedException {
+    putExtents(
+        inode,
+        index,
+        before,
+        Chunk.newBuilder().addAllExtents(extents).setShared(before.getShared()));
+  }
+
+  /** Replaces the extents of a chunk with extents of which some are shared with another file. */
+  void putShared(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
+      throws ConditionFailedException {
+    SharedSliceIndex.recordSharing(rows, fileSystem, logIndex);
+    putExtents(inode, index, before, Chunk.newBuilder().addAllExtents(extents).setShared(true));
+  }
+
+  private void putExtents(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
+      throws ConditionFailedException {
+    objects.addAll(BlockSet.of(before.getExtentsList()));
+    objects.removeAll(BlockSet.of(after.getExtentsList()));
+    put(inode, index, before, after);
+  }
+
+  /**
+   * Replaces the blocks of a chunk.
+   *
+   * @param dropped the blocks removed from the chunk
+   */
+  void putBlocks(
+      Inode.Builder inode,
+      int index,
+      Chunk before,
+      List<BlockExtent> extents,
+      List<BlockRange> dropped)
+      throws ConditionFailedException {
+    blocks.addAll(dropped);
+    put(inode, index, before, Chunk.newBuilder().addAllBlocks(extents));
+  }
+
+  private void remove(Inode.Builder inode, int index, Chunk before)
+      throws ConditionFailedException {
+    objects.addAll(BlockSet.of(before.getExtentsList()));
+    before.getBlocksList().forEach(extent -> blocks.add(BlockRanges.of(extent)));
+    put(inode, index, before, Chunk.newBuilder());
+  }
+
+  private void put(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
+      throws ConditionFailedException {
+    byte[] key = RowKeys.chunk(fileSystem, inode.getId(), index);
+    if (after.getExtentsCount() + after.getBlocksCount() == 0) {
+      rows.delete(key);
+    } else {
+      // Stamp the row so that a pending truncation does not free it.
+      after.setNumber(inode.getCutsCount() == 0 ? 0 : logIndex);
+      rows.put(key, after);
+    }
+    if (before.getShared() || after.getShared()) {
+      areShared = true;
+      SharedSliceIndex.update(rows, fileSystem, inode.getId(), before, after);
+    }
+    List<FileSpan> promised = inode.getExtras().getPromisedList();
+    if (!promised.isEmpty()) {
+      long written =
+          PreallocatedRanges.backed(promised, index, after.build())
+              - PreallocatedRanges.backed(promised, index, before);
+      inode.getExtrasBuilder().setUnwritten(inode.getExtras().getUnwritten() - written);
+    }
+    inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
+  }
+
+  private static long allocated(Chunk chunk) {
+    return ExtentOverlay.of(chunk.getExtentsList()).allocated()
+        + BlockMap.blocks(chunk.getBlocksList()) * VolumeLayout.BLOCK_BYTES;
+  }
+
+  /**
+   * Removes whole chunks from a file. Chunks beyond the limit of one entry are hidden, and freed
+   * later by {@link #freeTruncated}.
+   *
+   * @param extentsMax the entry stops after the chunk that reaches this many extents; 0 for no
+   *     limit
+   */
+  void truncateChunks(Inode.Builder inode, int first, int end, int extentsMax)
+      throws ConditionFailedException {
+    boolean hadCuts = inode.getCutsCount() > 0;
+    Cut cut = Cut.newBuilder().setFirst(first).setEnd(end).setNumber(logIndex).build();
+    List<Cut> all = PendingTruncations.with(inode.getCutsList(), cut);
+    inode.clearCuts().addAllCuts(all);
+    free(inode, all.size() - 1, extentsMax == 0 ? Long.MAX_VALUE : extentsMax);
+    if (inode.getCutsCount() > PendingTruncations.MAX) {
+      throw ConditionFailedException.conflict("too much of the file is still to be freed");
+    }
+    updateTruncationIndex(inode, hadCuts);
+  }
+
+  /** Frees a batch of a file's truncated chunks. */
+  void freeTruncated(Inode.Builder inode, int extentsMax) throws ConditionFailedException {
+    if (inode.getCutsCount() > 0) {
+      free(inode, 0, extentsMax);
+      updateTruncationIndex(inode, true);
+    }
+  }
+
+  /** Continues one pending truncation, and removes it once its last chunk is freed. */
+  private void free(Inode.Builder inode, int which, long extentsMax)
+      throws ConditionFailedException {
+    Cut cut = inode.getCuts(which);
+    int next = cut.getFirst();
+    long extents = 0;
+    List<NamespaceRows.IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
+    while (!some.isEmpty()) {
+      for (NamespaceRows.IndexedChunk row : some) {
+        if (extents >= extentsMax) {
+          inode.setCuts(which, cut.toBuilder().setFirst(next));
+          return;
+        }
+        if (PendingTruncations.isTruncated(List.of(cut), row.index(), row.chunk())) {
+          remove(inode, row.index(), row.chunk());
+        }
+        extents += row.chunk().getExtentsCount() + row.chunk().getBlocksCount();
+        next = row.index() + 1;
+      }
+      some = rowsOf(inode, next, cut.getEnd());
+    }
+    inode.removeCuts(which);
+  }
+
+  private List<NamespaceRows.IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
+    return namespace.chunkRows(new InodeId(inode.getId()), first, ROWS_PER_SCAN).stream()
+        .filter(row -> row.index() < end)
+        .toList();
+  }
+
+  /** Updates the index of files with pending truncations, which a background task finishes. */
+  private void updateTruncationIndex(Inode.Builder inode, boolean hadCuts) {
+    boolean hasCuts = inode.getCutsCount() > 0;
+    if (hasCuts && !hadCuts) {
+      rows.put(RowKeys.pendingTruncation(fileSystem, inode.getId()), EMPTY_VALUE);
+    } else if (hadCuts && !hasCuts) {
+      rows.delete(RowKeys.pendingTruncation(fileSystem, inode.getId()));
+    }
+  }
+
+  /**
+   * Records the objects removed from the file since the last call as garbage, and quarantines the
+   * removed blocks.
+   */
+  void collect(long inode) throws ConditionFailedException {
+    if (!objects.isEmpty()) {
+      Garbage garbage =
+          Garbage.newBuilder().addAllSlices(objects.toSlices()).setShared(areShared).build();
+      rows.put(RowKeys.garbage(fileSystem, inode, logIndex), garbage.toByteArray());
+      objects = new BlockSet();
+    }
+    if (!blocks.isEmpty()) {
+      space.requireFileSystem();
+      space.quarantine(blocks);
+      blocks.clear();
+    }
+  }
+}

@@ -1,0 +1,106 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.space.BlockRange;
+import java.util.List;
+
+/**
+ * Applies the effects of one entry to the rows, checking each effect's precondition first.
+ * Deterministic: the result depends only on the rows, the effect, and the entry's time and log
+ * index.
+ *
+ * <p>Transaction locks are checked for new changes, but not when a prepared change is committed.
+ * Its own locks keep its preconditions true, and other transactions may by then have locked rows
+ * that it also changes (for example, it inserts an entry into a directory that is about to be
+ * moved).
+ */
+final class EffectApplier {
+  private final WriteSet rows;
+  private final int fileSystem;
+  private final TransactionLocks.LockCheck locks;
+  private final DirectoryEffects directories;
+  private final InodeEffects inodes;
+  private final TrashTable trash;
+  private final DataEffects data;
+  private final BlockEffects blocks;
+  private final SpaceTable space;
+  private final QuotaEffects quotas;
+  private final int session;
+
+  /**
+   * Creates the applier for one entry.
+   *
+   * @param session the requesting session, or 0 if none
+   * @param era see {@code Mutation.era}
+   * @param locks determines which transaction locks block the effects
+   */
+  EffectApplier(
+      WriteSet rows,
+      int fileSystem,
+      int session,
+      Timestamp time,
+      long logIndex,
+      int era,
+      TransactionLocks.LockCheck locks) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+    this.locks = locks;
+    InodeTable table = new InodeTable(rows, fileSystem, time, logIndex, era);
+    this.trash = new TrashTable(rows, fileSystem, table);
+    this.session = session;
+    this.quotas = new QuotaEffects(rows, fileSystem, table, logIndex);
+    this.directories = new DirectoryEffects(rows, fileSystem, table, trash, quotas, locks);
+    this.inodes = new InodeEffects(rows, fileSystem, table, trash);
+    this.space = new SpaceTable(rows, fileSystem, logIndex);
+    ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
+    this.blocks = new BlockEffects(session, table, space, chunks, time);
+    this.data = new DataEffects(rows, fileSystem, table, blocks, chunks, time);
+  }
+
+  /** Returns the blocks whose allocation bits the effects have cleared. */
+  List<BlockRange> freed() {
+    return space.freed();
+  }
+
+  void apply(Effect effect) throws ConditionFailedException {
+    for (byte[] key : TransactionLocks.keysOf(fileSystem, effect)) {
+      if (locks.isBlocked(rows, key)) {
+        throw ConditionFailedException.locked();
+      }
+    }
+    switch (effect.getKindCase()) {
+      case INSERT_DENTRY -> directories.insert(effect.getInsertDentry());
+      case REMOVE_DENTRY -> directories.remove(effect.getRemoveDentry());
+      case REPLACE_DENTRY -> directories.replace(effect.getReplaceDentry());
+      case REMOVE_DIRECTORY -> directories.removeDirectory(effect.getRemoveDirectory());
+      case REPARENT -> directories.reparent(effect.getReparent());
+      case INSERT_INODE -> inodes.insert(effect.getInsertInode());
+      case CHANGE_LINKS -> inodes.changeLinks(effect.getChangeLinks());
+      case SET_XATTR -> inodes.setXattr(effect.getSetXattr());
+      case REMOVE_XATTR -> inodes.removeXattr(effect.getRemoveXattr());
+      case SET_ATTRIBUTES -> data.setAttributes(effect.getSetAttributes());
+      case COMMIT_EXTENTS -> data.commit(effect.getCommitExtents());
+      case REPLACE_EXTENTS -> data.replace(effect.getReplaceExtents());
+      case RESERVE_BLOCKS -> blocks.reserve(effect.getReserveBlocks());
+      case COMMIT_BLOCKS -> blocks.commit(effect.getCommitBlocks());
+      case RETURN_BLOCKS -> blocks.returnBlocks(effect.getReturnBlocks());
+      case PUNCH_HOLE -> blocks.punchHole(effect.getPunchHole());
+      case RESTORE_INODE -> trash.restore(effect.getRestoreInode());
+      case EMPTY_TRASH -> trash.empty(effect.getEmptyTrash());
+      case SET_LOCK -> FileLockRows.set(rows, fileSystem, session, effect.getSetLock());
+      case SET_RIGHTS -> inodes.setRights(effect.getSetRights());
+      case PROMISE -> data.fallocate(effect.getPromise());
+      case SHARE_CHUNKS -> data.share(effect.getShareChunks());
+      case SET_QUOTA -> quotas.setQuota(effect.getSetQuota());
+      case SET_TREES -> quotas.setTrees(effect.getSetTrees());
+      case RECOUNT -> quotas.recount(effect.getRecount());
+      case HOLD_RENAME_LOCK -> {
+        // This effect only holds the lock.
+      }
+      case KIND_NOT_SET ->
+          throw new IllegalStateException("the log contains an effect written by a newer version");
+    }
+  }
+}

@@ -1,0 +1,99 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.ExpireSession;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.HeldLocks;
+import io.curvefs.proto.SetLock;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * Stores advisory file locks, one row per locked file. Invariant: no two locks in a row conflict,
+ * whether held or expired, and no held lock belongs to an expired session.
+ */
+public final class FileLockRows {
+  private static final int ROWS_PER_SCAN = 1000;
+
+  private FileLockRows() {}
+
+  /** The locks that are held on a file. */
+  public static List<FileLock> of(RowView rows, int fileSystem, long inode) {
+    return row(rows, fileSystem, inode).getLocksList();
+  }
+
+  /** The held and the expired locks of a file. */
+  public static HeldLocks row(RowView rows, int fileSystem, long inode) {
+    HeldLocks row = rows.get(RowKeys.fileLocks(fileSystem, inode), HeldLocks.parser());
+    return row == null ? HeldLocks.getDefaultInstance() : row;
+  }
+
+  static void set(WriteSet rows, int fileSystem, int session, SetLock set)
+      throws ConditionFailedException {
+    HeldLocks row = row(rows, fileSystem, set.getInode());
+    FileLock change = set.getLock().toBuilder().setSession(session).build();
+    if (LockList.conflict(row.getLocksList(), change) != null) {
+      throw ConditionFailedException.conflict("locked meanwhile");
+    }
+    Set<Integer> revoked = new HashSet<>();
+    for (FileLock expired : row.getExpiredList()) {
+      if (expired.getSession() == set.getReclaimed() || LockList.conflictsWith(expired, change)) {
+        revoked.add(expired.getSession());
+      }
+    }
+    if (set.getReclaimed() != 0 && !revoked.contains(set.getReclaimed())) {
+      throw ConditionFailedException.conflict("revoked meanwhile");
+    }
+    put(
+        rows,
+        RowKeys.fileLocks(fileSystem, set.getInode()),
+        HeldLocks.newBuilder()
+            .addAllLocks(LockList.with(row.getLocksList(), change))
+            .addAllExpired(without(row.getExpiredList(), revoked))
+            .build());
+  }
+
+  static void expire(WriteSet rows, ExpireSession expiry) {
+    List<RowView.Row> some = rows.scan(RowKeys.fileLocks(), null, ROWS_PER_SCAN);
+    while (!some.isEmpty()) {
+      for (RowView.Row row : some) {
+        HeldLocks before = RowView.parse(row.value(), HeldLocks.parser());
+        HeldLocks after = expire(before, expiry);
+        if (!after.equals(before)) {
+          put(rows, row.key(), after);
+        }
+      }
+      some = rows.scan(RowKeys.fileLocks(), some.get(some.size() - 1).key(), ROWS_PER_SCAN);
+    }
+  }
+
+  private static HeldLocks expire(HeldLocks row, ExpireSession expiry) {
+    Set<Integer> session = Set.of(expiry.getSession());
+    HeldLocks.Builder after =
+        HeldLocks.newBuilder().addAllLocks(without(row.getLocksList(), session));
+    if (expiry.getKeepUntil() == 0) {
+      return after.addAllExpired(without(row.getExpiredList(), session)).build();
+    }
+    after.addAllExpired(row.getExpiredList());
+    row.getLocksList().stream()
+        .filter(lock -> lock.getSession() == expiry.getSession())
+        .forEach(after::addExpired);
+    return after.build();
+  }
+
+  private static List<FileLock> without(List<FileLock> locks, Set<Integer> sessions) {
+    return locks.stream().filter(lock -> !sessions.contains(lock.getSession())).toList();
+  }
+
+  private static void put(WriteSet rows, byte[] key, HeldLocks row) {
+    if (row.getLocksCount() + row.getExpiredCount() == 0) {
+      rows.delete(key);
+    } else {
+      rows.put(key, row.toByteArray());
+    }
+  }
+}

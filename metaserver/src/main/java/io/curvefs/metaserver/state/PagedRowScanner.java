@@ -1,0 +1,197 @@
+package io.curvefs.metaserver.state;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FindNames;
+import io.curvefs.proto.FoundName;
+import io.curvefs.proto.Garbage;
+import io.curvefs.proto.GetShared;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import java.util.Arrays;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.ToIntFunction;
+
+/**
+ * Paged scans of a file system's rows in one group, used to compare them with a bucket or to find
+ * the names of inodes. A page ends after a bounded number of rows, regardless of how many match.
+ */
+public final class PagedRowScanner {
+  static final int CHUNKS_MAX = 2048;
+  static final int NAMES_MAX = 16_384;
+
+  /** A page ends with the row that reaches this many extents, about 2 MiB. */
+  static final int EXTENTS_MAX = 32_768;
+
+  private static final int INODES_MAX = 10_000;
+  private static final int SLICES_MAX = 5000;
+
+  /** Kept small because chunk rows may be large. */
+  private static final int ROWS_PER_SCAN = 128;
+
+  private final RowView rows;
+  private final int fileSystem;
+
+  private PagedRowScanner(RowView rows, int fileSystem) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+  }
+
+  /**
+   * Creates a scanner.
+   *
+   * @param rows a consistent snapshot
+   * @throws StatusException if the group has no partition of the file system; reporting no files
+   *     instead would make their objects appear to be garbage
+   */
+  public static PagedRowScanner of(RowView rows, int fileSystem) throws StatusException {
+    if (rows.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty()) {
+      throw new StatusException(
+          ErrorCode.NO_SUCH_FILE_SYSTEM,
+          "a Raft group has no data of this file system: 'curvefs fs list' shows whether"
+              + " it was deleted");
+    }
+    return new PagedRowScanner(rows, fileSystem);
+  }
+
+  public ReadReply chunks(ScanChunks scan) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    long file = scan.getInode();
+    return scan.getGarbage()
+        ? page(
+            file == 0 ? RowKeys.garbage(fileSystem) : RowKeys.garbageOf(fileSystem, file),
+            scan.getAfter(),
+            CHUNKS_MAX,
+            reply,
+            row -> garbage(row, scan.getSlice(), reply))
+        : page(
+            file == 0 ? RowKeys.chunks(fileSystem) : RowKeys.chunks(fileSystem, file),
+            scan.getAfter(),
+            CHUNKS_MAX,
+            reply,
+            row -> chunk(row, scan.getSlice(), reply));
+  }
+
+  private static int garbage(RowView.Row row, long slice, ReadReply.Builder reply) {
+    Garbage garbage = RowView.parse(row.value(), Garbage.parser());
+    garbage.getSlicesList().stream()
+        .filter(each -> slice == 0 || each.getId() == slice)
+        .forEach(reply::addSlices);
+    return garbage.getSlicesCount();
+  }
+
+  private int chunk(RowView.Row row, long slice, ReadReply.Builder reply) {
+    Chunk chunk = RowView.parse(row.value(), Chunk.parser());
+    if (slice == 0 || chunk.getExtentsList().stream().anyMatch(each -> each.getSlice() == slice)) {
+      long inode = RowKeys.inodeOf(row.key());
+      int index = RowKeys.chunkIndexOf(row.key());
+      reply.addScanned(
+          ScannedChunk.newBuilder()
+              .setInode(inode)
+              .setIndex(index)
+              .setChunk(chunk)
+              .setHolder(holder(inode, index, chunk)));
+    }
+    return chunk.getExtentsCount() + chunk.getBlocksCount();
+  }
+
+  private ScannedChunk.Holder holder(long id, int index, Chunk chunk) {
+    Inode inode = rows.get(RowKeys.inode(fileSystem, id), Inode.parser());
+    if (inode == null || PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)) {
+      return ScannedChunk.Holder.NOBODY;
+    }
+    if (inode.hasTrashed()) {
+      return ScannedChunk.Holder.TRASHED;
+    }
+    return inode.getNlink() == 0 ? ScannedChunk.Holder.ORPHAN : ScannedChunk.Holder.NAMED;
+  }
+
+  public ReadReply names(FindNames find) throws StatusException {
+    requireAtMost(INODES_MAX, find.getInodesCount(), "inodes");
+    Set<Long> wanted = new HashSet<>(find.getInodesList());
+    byte[] prefix = RowKeys.dentries(fileSystem, find.getDirectory());
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    return page(
+        find.getDirectory() == 0 ? Arrays.copyOf(prefix, prefix.length - Long.BYTES) : prefix,
+        find.getAfter(),
+        NAMES_MAX,
+        reply,
+        row -> {
+          long child = RowView.parse(row.value(), Dentry.parser()).getChild();
+          if (wanted.contains(child)) {
+            reply.addFoundNames(
+                FoundName.newBuilder()
+                    .setParent(RowKeys.inodeOf(row.key()))
+                    .setName(ByteString.copyFrom(RowKeys.nameOf(row.key())))
+                    .setInode(child));
+          }
+          return 0;
+        });
+  }
+
+  public ReadReply shared(GetShared get) throws StatusException {
+    requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
+    ParticipateReply answer =
+        SharedSliceIndex.findReferenced(
+            rows,
+            AskShared.newBuilder()
+                .setFileSystem(fileSystem)
+                .addAllSlices(get.getSlicesList())
+                .build());
+    return ReadReply.newBuilder()
+        .addAllSlices(answer.getUsedList())
+        .setLastSharing(answer.getLastSharing())
+        .build();
+  }
+
+  private static void requireAtMost(int max, int count, String what) throws StatusException {
+    if (count > max) {
+      throw new StatusException(
+          ErrorCode.EINVAL, "at most %d %s at once, not %d".formatted(max, what, count));
+    }
+  }
+
+  /**
+   * Scans one page.
+   *
+   * @param after the key to resume after, without the prefix so that it cannot address another file
+   *     system's rows
+   * @param visitor processes a row and returns its number of extents
+   */
+  private ReadReply page(
+      byte[] prefix,
+      ByteString after,
+      int rowsMax,
+      ReadReply.Builder reply,
+      ToIntFunction<RowView.Row> visitor) {
+    byte[] last = after.isEmpty() ? null : ByteString.copyFrom(prefix).concat(after).toByteArray();
+    int count = 0;
+    int extents = 0;
+    List<RowView.Row> some;
+    do {
+      some = rows.scan(prefix, last, ROWS_PER_SCAN);
+      for (RowView.Row row : some) {
+        last = row.key();
+        extents += visitor.applyAsInt(row);
+        if (++count == rowsMax || extents >= EXTENTS_MAX) {
+          return reply
+              .setRowsScanned(count)
+              .setScanAfter(ByteString.copyFrom(last, prefix.length, last.length - prefix.length))
+              .build();
+        }
+      }
+    } while (some.size() == ROWS_PER_SCAN);
+    return reply.setRowsScanned(count).build();
+  }
+}

@@ -1,0 +1,31 @@
+package io.curvefs.metaserver.state;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.WireFormat;
+import java.io.IOException;
+
+/** Reads one integer field of a serialized protobuf message without parsing the rest. */
+public final class ProtobufFieldReader {
+  private ProtobufFieldReader() {}
+
+  /**
+   * Returns the field's value, or 0 if it is absent.
+   *
+   * @param field the number of an unsigned integer field
+   */
+  public static long of(ByteString message, int field) {
+    try {
+      CodedInputStream fields = message.newCodedInput();
+      for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
+        if (WireFormat.getTagFieldNumber(tag) == field) {
+          return fields.readUInt64();
+        }
+        fields.skipField(tag);
+      }
+      return 0;
+    } catch (IOException e) {
+      throw new IllegalStateException("a stored row is damaged", e);
+    }
+  }
+}

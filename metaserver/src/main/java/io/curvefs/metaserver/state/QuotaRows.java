@@ -1,0 +1,66 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.GetQuotas;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
+import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.ReadReply;
+import java.util.List;
+
+/**
+ * A group's share of quota usage. Invariant: a quota's row is the sum over the linked inodes that
+ * list the quota's directory among their trees.
+ */
+public final class QuotaRows {
+  private QuotaRows() {}
+
+  /**
+   * Updates the usage of the inode's quotas.
+   *
+   * @param sign 1 to add the inode's usage, -1 to subtract it
+   */
+  static void count(WriteSet rows, int fileSystem, InodeOrBuilder inode, int sign) {
+    if (inode.getNlink() == 0) {
+      return;
+    }
+    for (long directory : inode.getExtras().getTreesList()) {
+      byte[] key = RowKeys.quotaUse(fileSystem, directory);
+      QuotaUse before = rows.get(key, QuotaUse.parser());
+      QuotaUse.Builder use =
+          before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
+      use.setInodes(use.getInodes() + sign)
+          .setBytes(use.getBytes() + sign * InodeTable.bytesOf(inode));
+      if (use.getInodes() == 0) {
+        rows.delete(key);
+      } else {
+        rows.put(key, use);
+      }
+    }
+  }
+
+  public static ReadReply read(RowView rows, int fileSystem, GetQuotas get) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    List<Long> directories = get.getDirectoriesList();
+    if (directories.isEmpty()) {
+      directories =
+          rows.scan(RowKeys.quotaUses(fileSystem), null, Integer.MAX_VALUE).stream()
+              .map(row -> RowKeys.inodeOf(row.key()))
+              .toList();
+      reply.setRecounting(!rows.scan(RowKeys.recounts(fileSystem), null, 1).isEmpty());
+    }
+    for (long directory : directories) {
+      QuotaUse use = rows.get(RowKeys.quotaUse(fileSystem, directory), QuotaUse.parser());
+      if (use != null) {
+        Inode own = rows.get(RowKeys.inode(fileSystem, directory), Inode.parser());
+        if (own != null && own.getExtras().hasQuota()) {
+          use = use.toBuilder().setQuota(own.getExtras().getQuota()).build();
+        }
+        reply.addQuotas(use);
+      }
+    }
+    return reply.build();
+  }
+}

@@ -1,0 +1,93 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.ChunkOrBuilder;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.BlockSet;
+import java.nio.ByteBuffer;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * An index, by slice, of the objects that a group's shared chunks reference. Needed because an
+ * object that one file has released may still be used by another. Invariant: there is one row for
+ * each slice of each shared chunk.
+ */
+public final class SharedSliceIndex {
+  private static final int ROWS_PER_SCAN = 64;
+
+  private SharedSliceIndex() {}
+
+  /** Returns the keys of a chunk's index rows. */
+  public static List<byte[]> keysOf(int fileSystem, long inode, ChunkOrBuilder chunk) {
+    return slicesOf(chunk).stream()
+        .map(slice -> RowKeys.sharedSlice(fileSystem, slice.getId(), inode))
+        .toList();
+  }
+
+  private static List<Slice> slicesOf(ChunkOrBuilder chunk) {
+    return chunk.getShared() ? BlockSet.of(chunk.getExtentsList()).toSlices() : List.of();
+  }
+
+  /** Updates the index after a chunk has changed. */
+  static void update(
+      WriteSet rows, int fileSystem, long inode, Chunk before, ChunkOrBuilder after) {
+    Set<Slice> had = new HashSet<>(slicesOf(before));
+    List<Slice> added = slicesOf(after).stream().filter(slice -> !had.remove(slice)).toList();
+    had.forEach(slice -> rows.delete(RowKeys.sharedSlice(fileSystem, slice.getId(), inode)));
+    added.forEach(
+        slice ->
+            rows.put(RowKeys.sharedSlice(fileSystem, slice.getId(), inode), slice.toByteArray()));
+  }
+
+  /** Records that a file starts to reference another file's objects in this entry. */
+  static void recordSharing(WriteSet rows, int fileSystem, long logIndex) {
+    rows.put(
+        RowKeys.lastSharing(fileSystem), ByteBuffer.allocate(Long.BYTES).putLong(logIndex).array());
+  }
+
+  /**
+   * Reports which blocks of the given slices are still referenced. Ignores removed files, although
+   * their index rows still exist.
+   */
+  public static ParticipateReply findReferenced(RowView rows, AskShared request) {
+    int fileSystem = request.getFileSystem();
+    // read first, so that later sharing is detected
+    byte[] last = rows.get(RowKeys.lastSharing(fileSystem));
+    ParticipateReply.Builder reply =
+        ParticipateReply.newBuilder()
+            .setLastSharing(last == null ? 0 : ByteBuffer.wrap(last).getLong());
+    for (Slice slice : request.getSlicesList()) {
+      int used = used(rows, fileSystem, slice);
+      if (used != 0) {
+        reply.addUsed(slice.toBuilder().setBlocks(used));
+      }
+    }
+    return reply.build();
+  }
+
+  private static int used(RowView rows, int fileSystem, Slice slice) {
+    byte[] prefix = RowKeys.sharedSlice(fileSystem, slice.getId());
+    int used = 0;
+    byte[] after = null;
+    while (used != slice.getBlocks()) {
+      List<RowView.Row> some = rows.scan(prefix, after, ROWS_PER_SCAN);
+      for (RowView.Row row : some) {
+        if (rows.get(RowKeys.inode(fileSystem, RowKeys.inodeOfSharedSlice(row.key()))) != null) {
+          used |= RowView.parse(row.value(), Slice.parser()).getBlocks() & slice.getBlocks();
+        }
+        after = row.key();
+      }
+      if (some.size() < ROWS_PER_SCAN) {
+        break;
+      }
+    }
+    return used;
+  }
+}

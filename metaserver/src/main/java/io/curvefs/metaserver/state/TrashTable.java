@@ -1,0 +1,84 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.EmptyTrash;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.RestoreInode;
+import io.curvefs.proto.Trashed;
+
+/**
+ * Updates the trash, which retains inodes for a while after their last link is removed. Invariant:
+ * an inode in the trash is marked as trashed, has no links, is indexed by its last name and by its
+ * removal time, and is included in its partition's counters. It leaves the trash by being restored
+ * or by becoming an orphan.
+ */
+final class TrashTable {
+  private static final byte[] EMPTY_VALUE = new byte[0];
+
+  private final WriteSet rows;
+  private final int fileSystem;
+  private final InodeTable inodes;
+  private final NamespaceRows namespace;
+
+  TrashTable(WriteSet rows, int fileSystem, InodeTable inodes) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+    this.inodes = inodes;
+    this.namespace = new NamespaceRows(rows, fileSystem);
+  }
+
+  void add(Inode.Builder inode, Trashed trashed) throws ConditionFailedException {
+    inode.setNlink(0).setTrashed(trashed);
+    rows.put(nameKey(inode), EMPTY_VALUE);
+    rows.put(timeKey(inode), EMPTY_VALUE);
+    inodes.countTrashed(inode, 1, inode.getAllocated());
+    inodes.writeChanged(inode);
+  }
+
+  /** Removes an inode from the trash, leaving it with neither a trash row nor a directory entry. */
+  private void takeOut(Inode.Builder inode) throws ConditionFailedException {
+    inodes.countTrashed(inode, -1, -inode.getAllocated());
+    rows.delete(nameKey(inode));
+    rows.delete(timeKey(inode));
+    inode.clearTrashed();
+  }
+
+  void restore(RestoreInode restore) throws ConditionFailedException {
+    Inode.Builder inode = inodes.existing(restore.getInode());
+    if (!inode.hasTrashed()) {
+      throw ConditionFailedException.conflict("not in the trash");
+    }
+    takeOut(inode);
+    if (inode.getType() == FileType.DIRECTORY) {
+      inode.setNlink(2).setParent(restore.getParent());
+    } else {
+      inode.setNlink(1);
+    }
+    inodes.writeChanged(inode);
+  }
+
+  void empty(EmptyTrash empty) throws ConditionFailedException {
+    for (long id : empty.getInodesList()) {
+      Inode known = namespace.inode(new InodeId(id));
+      if (known != null && known.hasTrashed() && known.getTrashed().getTime() <= empty.getUntil()) {
+        Inode.Builder inode = known.toBuilder();
+        takeOut(inode);
+        inodes.writeChanged(inode);
+        rows.put(RowKeys.orphan(fileSystem, id), EMPTY_VALUE);
+      }
+    }
+  }
+
+  private byte[] nameKey(Inode.Builder inode) {
+    Trashed trashed = inode.getTrashed();
+    return RowKeys.trashedName(
+        fileSystem, trashed.getParent(), trashed.getName().toByteArray(), inode.getId());
+  }
+
+  private byte[] timeKey(Inode.Builder inode) {
+    return RowKeys.trashedTime(fileSystem, inode.getTrashed().getTime(), inode.getId());
+  }
+}

@@ -1,0 +1,139 @@
+package io.curvefs.metaserver.gc;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
+import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.ExpireSession;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InsertInode;
+import io.curvefs.proto.ParticipateRequest;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(120)
+class OrphanReclaimerTest {
+  private static final SessionId SESSION = new SessionId(3);
+
+  /** More than one step looks at. */
+  private static final int HELD = 2500;
+
+  @TempDir Path directory;
+  private LocalGroup local;
+  private final OrphanReclaimer reclaim = new OrphanReclaimer();
+
+  @BeforeEach
+  void start() throws Exception {
+    local = new LocalGroup(directory);
+  }
+
+  @AfterEach
+  void stop() {
+    local.close();
+  }
+
+  private static OpenFileTable.FileKey file(long inode) {
+    return new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(inode));
+  }
+
+  private void orphans(int first, int count) throws Exception {
+    List<Effect.Builder> effects = new ArrayList<>();
+    for (int inode = first; inode < first + count; inode++) {
+      effects.add(
+          Effect.newBuilder()
+              .setInsertInode(
+                  InsertInode.newBuilder()
+                      .setInode(
+                          Inode.newBuilder().setId(inode).setType(FileType.REGULAR).setNlink(1))));
+      effects.add(
+          Effect.newBuilder()
+              .setChangeLinks(
+                  ChangeLinks.newBuilder().setInode(inode).setDelta(-1).setMayBeOpen(true)));
+    }
+    local.apply(effects.toArray(Effect.Builder[]::new));
+  }
+
+  private boolean isOrphan(long inode) {
+    return local.group().rows().get(RowKeys.orphan(LocalGroup.FILE_SYSTEM, inode)) != null;
+  }
+
+  private void round() throws Exception {
+    for (int steps = 1; reclaim.reclaim(local.group(), local.leadership()); steps++) {
+      assertThat(steps).isLessThan(10);
+    }
+  }
+
+  @Test
+  void orphans_that_are_held_open_hide_no_others() throws Exception {
+    orphans(10, HELD + 1);
+    for (int inode = 10; inode < 10 + HELD; inode++) {
+      local.leadership().opens().open(file(inode), SESSION, 1);
+    }
+    round();
+
+    assertThat(isOrphan(10 + HELD)).isFalse();
+    assertThat(isOrphan(10)).isTrue();
+  }
+
+  private void expire(SessionId session, boolean timedOut) {
+    ParticipateRequest request =
+        ParticipateRequest.newBuilder()
+            .setExpireSession(ExpireSession.newBuilder().setSession(session.value()))
+            .setTimedOut(timedOut)
+            .build();
+    ParticipantRequestHandler.handle(local.group(), request, Runnable::run).join();
+  }
+
+  @Test
+  void orphans_of_a_session_that_timed_out_wait_for_its_mount_for_a_while() throws Exception {
+    OpenFileTable opens = local.leadership().opens();
+    SessionId unmounted = new SessionId(4);
+    SessionId next = new SessionId(5);
+    orphans(10, 3);
+    opens.open(SESSION, Map.of(file(10), 1L, file(11), 2L, file(InodeId.ROOT.value()), 3L));
+    opens.open(file(12), unmounted, 1);
+
+    expire(SESSION, true);
+    expire(unmounted, false);
+    round();
+    assertThat(Stream.of(10, 11, 12).filter(this::isOrphan)).containsExactly(10, 11);
+    assertThat(opens.mayBeOpen(file(InodeId.ROOT.value()))).as("one with a name").isFalse();
+
+    opens.report(next, Map.of(file(10), 1L), 1);
+    opens.close(file(10), next, 1);
+    round();
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(11);
+
+    opens.releaseRetained(System.nanoTime() + OpenFileTable.RETENTION.toNanos());
+    round();
+    assertThat(isOrphan(11)).isFalse();
+  }
+
+  @Test
+  void the_next_round_begins_with_the_first_again() throws Exception {
+    orphans(10, HELD);
+    for (int inode = 10; inode < 10 + HELD; inode++) {
+      local.leadership().opens().open(file(inode), SESSION, 1);
+    }
+    round();
+    local.leadership().opens().removeSession(SESSION);
+    round();
+
+    assertThat(local.group().rows().scan(RowKeys.orphans(), null, 10)).isEmpty();
+  }
+}

@@ -1,0 +1,84 @@
+package io.curvefs.metaserver.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.MetaServerConfig;
+import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.testing.FreePorts;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.LoggerFactory;
+
+class EmptyReplicaGuardTest {
+  @Test
+  void only_a_member_that_lost_its_data_is_told_how_to_recover_by_hand(@TempDir Path root)
+      throws Exception {
+    HostPort own = new HostPort("127.0.0.1", FreePorts.pair());
+    List<HostPort> stopped = List.of(new HostPort("127.0.0.1", FreePorts.pair()));
+    ServerId id = new ServerId(1);
+    MetaServerConfig config =
+        new MetaServerConfig(
+            id,
+            own,
+            root,
+            Map.of(id, own),
+            List.of(),
+            "",
+            1,
+            8 << 20,
+            8 << 20,
+            RaftSettings.DEFAULT,
+            AccessConfig.OPEN);
+    ListAppender<ILoggingEvent> lines = new ListAppender<>();
+    lines.start();
+    Logger log = (Logger) LoggerFactory.getLogger(EmptyReplicaGuard.class);
+    Level level = log.getLevel();
+    log.setLevel(Level.INFO);
+    log.addAppender(lines);
+    ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+    try (DataDirectory directory = DataDirectory.open(config);
+        RpcClient rpc = new RpcClient(1)) {
+      directory.markHostedUpTo(1);
+      EmptyReplicaGuard rejoining =
+          new EmptyReplicaGuard(
+              ServerInfo::getDefaultInstance,
+              directory,
+              rpc,
+              new LeaderClient(rpc, group -> stopped, timer));
+
+      assertThat(rejoining.mayJoin(new GroupId(1))).isFalse();
+      assertThat(lines.list)
+          .singleElement()
+          .satisfies(
+              line -> {
+                assertThat(line.getLevel()).isEqualTo(Level.INFO);
+                assertThat(line.getFormattedMessage()).doesNotContain("by hand", root.toString());
+              });
+
+      assertThat(rejoining.mayStart(new GroupId(1), stopped)).isFalse();
+      assertThat(lines.list).hasSize(2);
+      assertThat(lines.list.get(1).getFormattedMessage()).contains("by hand", root.toString());
+    } finally {
+      timer.shutdownNow();
+      log.detachAppender(lines);
+      log.setLevel(level);
+    }
+  }
+}

@@ -1,8 +1,0 @@
-/**
- * A cluster's key, the tokens that it signs, and their storage on a host. Does not depend on
- * connections or requests.
- */
-@NullMarked
-package io.curvefs.access;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Flow control: concurrency limits, retry backoff and circuit breaking. Callers supply the time;
- * the package starts no thread and knows no kind of storage.
- */
-@NullMarked
-package io.curvefs.flow;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Bindings for libc, libcrypto, raw system calls and native memory. Depends on no other CurveFS
- * package.
- */
-@NullMarked
-package io.curvefs.libc;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * A process's meters: their values by name, and the Prometheus endpoint. Independent of the metered
- * components, except for the process itself.
- */
-@NullMarked
-package io.curvefs.metrics;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Requests and replies between processes, as length-framed protobuf over Netty. Defines the methods
- * and their message types, but does not interpret them.
- */
-@NullMarked
-package io.curvefs.rpc;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * A wall clock that tests can replace. Correctness must not depend on it, except to keep ids unique
- * after metadata is restored from a backup.
- */
-@NullMarked
-package io.curvefs.time;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,113 @@
+package io.curvefs.runtime.auth;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.SignedGrant;
+import io.curvefs.proto.TokenContent;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.security.KeyPairGenerator;
+import java.security.MessageDigest;
+import java.security.SecureRandom;
+import java.security.spec.NamedParameterSpec;
+import java.util.HexFormat;
+import java.util.List;
+import javax.crypto.Mac;
+import javax.crypto.spec.SecretKeySpec;
+
+/**
+ * The secret shared only by the metaservers of a cluster with authentication enabled: the private
+ * key of their certificate and the secret that signs tokens. Each metaserver can therefore verify a
+ * token locally.
+ */
+public record ClusterKey(KeyMaterial material) {
+  private static final String HMAC = "HmacSHA256";
+  private static final int SECRET_BYTES = 32;
+
+  /** Length of a token's proof (a truncated HMAC) and of a fingerprint. */
+  private static final int SHORT_BYTES = 16;
+
+  private static final byte FOR_GRANT = 1;
+  private static final byte FOR_CACHE = 2;
+
+  public static ClusterKey generate(SecureRandom random) {
+    try {
+      KeyPairGenerator generator = KeyPairGenerator.getInstance("Ed25519");
+      generator.initialize(NamedParameterSpec.ED25519, random);
+      KeyPair keys = generator.generateKeyPair();
+      byte[] secret = new byte[SECRET_BYTES];
+      random.nextBytes(secret);
+      return new ClusterKey(
+          KeyMaterial.newBuilder()
+              .setPrivateKey(ByteString.copyFrom(keys.getPrivate().getEncoded()))
+              .setCertificate(ByteString.copyFrom(SelfSignedCertificate.certificate(keys)))
+              .setSecret(ByteString.copyFrom(secret))
+              .build());
+    } catch (GeneralSecurityException e) {
+      throw new IllegalStateException("this Java has no Ed25519", e);
+    }
+  }
+
+  /** Returns the certificate fingerprint, by which tokens identify the cluster. */
+  public ByteString fingerprint() {
+    return fingerprint(material.getCertificate().toByteArray());
+  }
+
+  static ByteString fingerprint(byte[] certificate) {
+    try {
+      return ByteString.copyFrom(
+          MessageDigest.getInstance("SHA-256").digest(certificate), 0, SHORT_BYTES);
+    } catch (GeneralSecurityException e) {
+      throw new IllegalStateException("every Java has SHA-256", e);
+    }
+  }
+
+  /**
+   * Issues a signed token.
+   *
+   * @param servers the cluster's addresses, each {@code HOST:PORT}
+   */
+  public AccessToken issue(Grant grant, List<String> servers) {
+    ByteString encoded = grant.toByteString();
+    return new AccessToken(
+        TokenContent.newBuilder()
+            .setCluster(fingerprint())
+            .setSigned(SignedGrant.newBuilder().setGrant(encoded).setProof(proof(encoded)))
+            .addAllServers(servers)
+            .build());
+  }
+
+  /** Whether the grant was signed with this key. */
+  public boolean hasSigned(SignedGrant signed) {
+    return MessageDigest.isEqual(
+        proof(signed.getGrant()).toByteArray(), signed.getProof().toByteArray());
+  }
+
+  /** See {@code Routing.cache_key}. */
+  public ByteString cacheKey(FileSystem fileSystem) {
+    return mac(FOR_CACHE, fileSystem.getUuidBytes());
+  }
+
+  private ByteString proof(ByteString grant) {
+    return mac(FOR_GRANT, grant).substring(0, SHORT_BYTES);
+  }
+
+  private ByteString mac(byte purpose, ByteString message) {
+    try {
+      Mac mac = Mac.getInstance(HMAC);
+      mac.init(new SecretKeySpec(material.getSecret().toByteArray(), HMAC));
+      mac.update(purpose);
+      return ByteString.copyFrom(mac.doFinal(message.toByteArray()));
+    } catch (GeneralSecurityException e) {
+      throw new IllegalStateException("every Java has " + HMAC, e);
+    }
+  }
+
+  /** Omits the secrets, so that they never reach a log. */
+  @Override
+  public String toString() {
+    return HexFormat.of().formatHex(fingerprint().toByteArray(), 0, 6);
+  }
+}

@@ -1,0 +1,53 @@
+package io.curvefs.runtime.auth;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.Grant;
+
+/**
+ * Permission checks on a grant, shared by all callers. An absent grant has admin rights, because it
+ * means that authentication is disabled.
+ */
+public final class GrantChecks {
+  private GrantChecks() {}
+
+  public static boolean isAdmin(Grant grant) {
+    return grant.getFileSystem() == 0 && !grant.getReadOnly();
+  }
+
+  public static boolean covers(Grant grant, int fileSystem) {
+    return grant.getFileSystem() == 0 || grant.getFileSystem() == fileSystem;
+  }
+
+  /** Whether the grant's holder may act for a session with this file system and access mode. */
+  public static boolean mayUse(Grant grant, int fileSystem, boolean isReadOnly) {
+    return covers(grant, fileSystem) && (isReadOnly || !grant.getReadOnly());
+  }
+
+  /**
+   * Whether the grant has expired.
+   *
+   * @param seconds the current time, in seconds since 1970
+   */
+  public static boolean hasExpired(Grant grant, long seconds) {
+    return grant.getExpires() != 0 && grant.getExpires() <= seconds;
+  }
+
+  /** Returns the token's name for use in messages. */
+  public static String name(Grant grant) {
+    return "token " + AccessToken.idText(grant.getId());
+  }
+
+  /** Returns the error for a request that the grant does not permit. */
+  public static StatusException permissionDenied(Grant grant) {
+    String what =
+        grant.getFileSystem() == 0
+            ? "everything"
+            : "file system '" + grant.getFileSystemName() + "'";
+    return new StatusException(
+        ErrorCode.NOT_GRANTED,
+        ("permission denied: %s is only for %s %s; an admin can create another with"
+                + " 'curvefs cluster token create'")
+            .formatted(name(grant), grant.getReadOnly() ? "reading" : "using", what));
+  }
+}

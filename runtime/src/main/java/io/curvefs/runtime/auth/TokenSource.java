@@ -1,0 +1,219 @@
+package io.curvefs.runtime.auth;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.UncheckedIOException;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The source of a process's tokens. A file has one token per line; empty lines and {@code #}
+ * comments are ignored.
+ */
+public sealed interface TokenSource {
+  String VARIABLE = "CURVEFS_TOKEN";
+
+  /**
+   * Reads the current tokens, newest first.
+   *
+   * @throws IOException with a one-line message that names the source and the fix
+   */
+  List<AccessToken> read() throws IOException;
+
+  /** Describes the source for messages. */
+  String location();
+
+  /**
+   * Whether the tokens were specified explicitly. If so, the client rejects a server that none of
+   * them matches.
+   */
+  default boolean isExplicit() {
+    return true;
+  }
+
+  /**
+   * Selects the given file, else the environment variable, else the user's keyring.
+   *
+   * @param file the file named by an option; null if none
+   */
+  static TokenSource of(@Nullable Path file) {
+    if (file != null) {
+      return new FileSource(file);
+    }
+    String text = System.getenv(VARIABLE);
+    return text == null || text.isBlank()
+        ? Keyring.ofThisUser()
+        : new TextSource(text, "$" + VARIABLE);
+  }
+
+  /** Tokens read from a file. */
+  record FileSource(Path file) implements TokenSource {
+    /** Enough for several thousand tokens. */
+    private static final int BYTES_MAX = 1 << 20;
+
+    @Override
+    public List<AccessToken> read() throws IOException {
+      return new TextSource(text(), location()).read();
+    }
+
+    /**
+     * Reads the file, tolerating the byte order mark that editors add and the UTF-16 that
+     * PowerShell writes.
+     */
+    String text() throws IOException {
+      try (InputStream in = Files.newInputStream(file)) {
+        return new String(in.readNBytes(BYTES_MAX), StandardCharsets.ISO_8859_1)
+            .replace("\0", "")
+            .replaceFirst("^(\u00ef\u00bb\u00bf|\u00ff\u00fe|\u00fe\u00ff)", "");
+      } catch (IOException e) {
+        String why = Files.notExists(file) ? "there is no such file" : "this user cannot read it";
+        throw new IOException("no token in " + file + ": " + why, e);
+      }
+    }
+
+    @Override
+    public String location() {
+      return file.toString();
+    }
+  }
+
+  /** Tokens parsed from a string. */
+  record TextSource(String text, String location) implements TokenSource {
+    @Override
+    public List<AccessToken> read() throws IOException {
+      List<AccessToken> tokens = new ArrayList<>();
+      try {
+        words().forEach(word -> tokens.add(0, AccessToken.parse(word)));
+      } catch (IllegalArgumentException e) {
+        throw new IOException(
+            "what %s holds is no token (%s): copy the whole line that 'curvefs cluster token create' prints"
+                .formatted(location, e.getMessage()),
+            e);
+      }
+      if (tokens.isEmpty()) {
+        throw new IOException(
+            "no token in " + location + ": 'curvefs cluster token create' prints one");
+      }
+      return tokens;
+    }
+
+    Stream<String> words() {
+      return text.lines()
+          .map(line -> line.replaceAll("#.*|[\"'\\s\u00c2\u00a0]", ""))
+          .filter(word -> !word.isEmpty());
+    }
+
+    /** Omits the tokens, so that they never reach a log. */
+    @Override
+    public String toString() {
+      return location;
+    }
+  }
+
+  /**
+   * The tokens that a host stores for any number of clusters: in each directory, the file {@code
+   * tokens} and all files in {@code tokens.d}. Unreadable files are skipped, because they may
+   * belong to another user.
+   *
+   * @param directories the directories to search, the user's own first; if empty, there are no
+   *     tokens
+   */
+  record Keyring(List<Path> directories) implements TokenSource {
+    private static final String FILE = "tokens";
+    private static final String DROP_IN_DIRECTORY = "tokens.d";
+
+    public Keyring {
+      directories = List.copyOf(directories);
+    }
+
+    public static Keyring ofThisUser() {
+      String named = Objects.requireNonNullElse(System.getenv("XDG_CONFIG_HOME"), "");
+      return new Keyring(
+          Stream.of(named, System.getProperty("user.home") + "/.config", "/etc")
+              .filter(parent -> parent.startsWith("/"))
+              .map(parent -> Path.of(parent, "curvefs"))
+              .distinct()
+              .toList());
+    }
+
+    /** Returns the path at which a token with the given name is stored. */
+    public Path fileFor(String name) {
+      return directories.get(0).resolve(DROP_IN_DIRECTORY).resolve(name);
+    }
+
+    @Override
+    public List<AccessToken> read() {
+      List<AccessToken> tokens = new ArrayList<>();
+      for (Path directory : directories) {
+        tokens.addAll(readValid(directory.resolve(FILE)));
+        try (Stream<Path> files = Files.list(directory.resolve(DROP_IN_DIRECTORY))) {
+          files.sorted().forEach(file -> tokens.addAll(readValid(file)));
+        } catch (IOException | UncheckedIOException e) {
+          // the directory does not exist
+        }
+      }
+      return tokens;
+    }
+
+    /** Returns the well-formed tokens of a file. */
+    public static List<AccessToken> readValid(Path file) {
+      List<AccessToken> tokens = new ArrayList<>();
+      try {
+        for (String word : new TextSource(new FileSource(file).text(), "").words().toList()) {
+          try {
+            tokens.add(0, AccessToken.parse(word));
+          } catch (IllegalArgumentException e) {
+            // the other lines may be valid
+          }
+        }
+      } catch (IOException e) {
+        // the file does not exist or belongs to another user
+      }
+      return tokens;
+    }
+
+    /** Appends a token to a file. A new file is accessible only to its owner. */
+    public static void append(Path file, AccessToken token, String comment) throws IOException {
+      Files.createDirectories(file.toAbsolutePath().getParent());
+      try (FileChannel out =
+          FileChannel.open(
+              file,
+              Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND),
+              PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+        String lines =
+            (out.size() == 0 ? "" : "\n")
+                + "# "
+                + comment.replaceAll("\\R", " ")
+                + "\n"
+                + token.text()
+                + "\n";
+        Channels.newOutputStream(out).write(lines.getBytes(StandardCharsets.UTF_8));
+        out.force(true);
+      }
+    }
+
+    @Override
+    public String location() {
+      return directories.stream()
+          .map(directory -> directory.resolve(FILE).toString())
+          .collect(Collectors.joining(" or "));
+    }
+
+    @Override
+    public boolean isExplicit() {
+      return false;
+    }
+  }
+}

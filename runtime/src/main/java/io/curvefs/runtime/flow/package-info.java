@@ -1,0 +1,8 @@
+/**
+ * Flow control: concurrency limits, retry backoff and circuit breaking. Callers supply the time;
+ * the package starts no thread and knows no kind of storage.
+ */
+@NullMarked
+package io.curvefs.runtime.flow;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,137 @@
+package io.curvefs.runtime.libc;
+
+import jnr.ffi.LibraryLoader;
+import jnr.ffi.annotations.In;
+import jnr.ffi.annotations.Out;
+
+/**
+ * The libc functions that we call; see section 2 of the manual. Pointers are passed as raw
+ * addresses.
+ */
+@SuppressWarnings("MethodName") // named by POSIX
+public interface LibC {
+  /** Loaded once. */
+  LibC INSTANCE = LibraryLoader.create(LibC.class).failImmediately().load("c");
+
+  int O_RDWR = 2;
+  int O_CREAT = 0x40;
+
+  /** Without O_CREAT: opens a block device only if it is not mounted or claimed. */
+  int O_EXCL = 0x80;
+
+  int O_CLOEXEC = 0x80000;
+
+  int SEEK_END = 2;
+
+  /** Flag for {@link #preadv2}: reads only cached data and never blocks. */
+  int RWF_NOWAIT = 8;
+
+  /** Flag for {@link #sync_file_range}: starts writeback without waiting for it. */
+  int SYNC_FILE_RANGE_WRITE = 2;
+
+  int FALLOC_FL_KEEP_SIZE = 1;
+  int FALLOC_FL_PUNCH_HOLE = 2;
+
+  /**
+   * The block device ioctl(2) that discards a range, given as two 64-bit numbers: offset and
+   * length.
+   */
+  int BLKDISCARD = 0x1277;
+
+  int POLLIN = 1;
+  int POLLOUT = 4;
+  int POLLERR = 8;
+  int POLLHUP = 16;
+
+  int EFD_NONBLOCK = 0x800;
+  int EFD_CLOEXEC = 0x80000;
+
+  int POSIX_FADV_DONTNEED = 4;
+  int SC_CLK_TCK = 2;
+
+  int open(String path, int flags, int mode);
+
+  /** A path given as bytes must end with a NUL, here and in the other functions. */
+  int open(@In byte[] path, int flags, int mode);
+
+  int close(int descriptor);
+
+  long pread(int descriptor, long buffer, long count, long offset);
+
+  long pread(int descriptor, @Out byte[] buffer, long count, long offset);
+
+  long preadv2(int descriptor, @In long[] vector, int count, long offset, int flags);
+
+  long pwrite(int descriptor, long buffer, long count, long offset);
+
+  long pwrite(int descriptor, @In byte[] buffer, long count, long offset);
+
+  long read(int descriptor, long buffer, long count);
+
+  long write(int descriptor, long buffer, long count);
+
+  long lseek(int descriptor, long offset, int whence);
+
+  int fdatasync(int descriptor);
+
+  int sync_file_range(int descriptor, long offset, long count, int flags);
+
+  int fallocate(int descriptor, int mode, long offset, long length);
+
+  int ioctl(int descriptor, long request, long argument);
+
+  int poll(long descriptors, long count, int timeoutMillis);
+
+  int eventfd(int value, int flags);
+
+  int setsockopt(int descriptor, int level, int option, long value, int length);
+
+  int pipe(@Out int[] descriptors);
+
+  int chdir(String path);
+
+  int ftruncate(int descriptor, long length);
+
+  int fsync(int descriptor);
+
+  void sync();
+
+  /** Returns the error instead of setting errno. */
+  int posix_fadvise(int descriptor, long offset, long length, int advice);
+
+  int madvise(long address, long length, int advice);
+
+  /**
+   * Offsets are passed as arrays: with six plain numbers, as for null offsets, the call fails with
+   * EINVAL through jnr-ffi.
+   */
+  long copy_file_range(
+      int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
+
+  int mknod(@In byte[] path, int mode, long device);
+
+  int chmod(@In byte[] path, int mode);
+
+  int lchown(@In byte[] path, int uid, int gid);
+
+  int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
+
+  long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
+
+  int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
+
+  long llistxattr(@In byte[] path, @Out byte[] names, long size);
+
+  long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
+
+  int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
+
+  int lremovexattr(@In byte[] path, @In byte[] name);
+
+  /** The time is seconds and nanoseconds. */
+  int clock_gettime(int clock, @Out long[] time);
+
+  long sysconf(int name);
+
+  String strerror(int error);
+}

@@ -1,0 +1,100 @@
+package io.curvefs.runtime.libc;
+
+import com.kenai.jffi.MemoryIO;
+import java.nio.ByteBuffer;
+import java.util.Arrays;
+
+/** Accesses native memory by address, for the arguments and results of native functions. */
+public final class NativeMemory {
+  private static final MemoryIO IO = MemoryIO.getInstance();
+
+  private NativeMemory() {}
+
+  /** Allocates zeroed memory. The caller must free it. */
+  public static long allocate(long bytes) {
+    return IO.allocateMemory(bytes, true);
+  }
+
+  /** Allocates without zeroing, so the kernel provides each page on its first write. */
+  public static long allocateUninitialized(long bytes) {
+    return IO.allocateMemory(bytes, false);
+  }
+
+  /** Frees memory from {@link #allocate}. */
+  public static void free(long address) {
+    IO.freeMemory(address);
+  }
+
+  /**
+   * Returns the address of a direct buffer's position. The caller must keep the buffer reachable
+   * while the address is in use.
+   */
+  public static long address(ByteBuffer buffer) {
+    return IO.getDirectBufferAddress(buffer) + buffer.position();
+  }
+
+  /** Copies memory, for transfers that need a different alignment. */
+  public static void copy(long from, long to, long bytes) {
+    IO.copyMemory(from, to, bytes);
+  }
+
+  /** Reads one byte. */
+  public static byte getByte(long address) {
+    return IO.getByte(address);
+  }
+
+  /** Reads a 16-bit number. */
+  public static short getShort(long address) {
+    return IO.getShort(address);
+  }
+
+  /** Reads a 32-bit number. */
+  public static int getInt(long address) {
+    return IO.getInt(address);
+  }
+
+  /** Reads a 64-bit number. */
+  public static long getLong(long address) {
+    return IO.getLong(address);
+  }
+
+  /** Writes a 16-bit number. */
+  public static void putShort(long address, short value) {
+    IO.putShort(address, value);
+  }
+
+  /** Writes a 32-bit number. */
+  public static void putInt(long address, int value) {
+    IO.putInt(address, value);
+  }
+
+  /** Writes a 64-bit number. */
+  public static void putLong(long address, long value) {
+    IO.putLong(address, value);
+  }
+
+  /** Writes a double. */
+  public static void putDouble(long address, double value) {
+    IO.putDouble(address, value);
+  }
+
+  /** Fills a range with zeros. */
+  public static void clear(long address, long bytes) {
+    IO.setMemory(address, bytes, (byte) 0);
+  }
+
+  /** Reads the bytes of a C string, without the NUL. */
+  public static byte[] string(long address) {
+    return IO.getZeroTerminatedByteArray(address);
+  }
+
+  /** Writes a C string. The memory must have room for the terminating NUL. */
+  public static void putString(long address, byte[] text) {
+    IO.putByteArray(address, Arrays.copyOf(text, text.length + 1), 0, text.length + 1);
+  }
+
+  /** Wraps the memory in a buffer that does not own it. */
+  public static ByteBuffer buffer(long address, int bytes) {
+    return IO.newDirectByteBuffer(address, bytes);
+  }
+}

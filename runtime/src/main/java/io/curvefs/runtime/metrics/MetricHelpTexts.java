@@ -1,0 +1,142 @@
+package io.curvefs.runtime.metrics;
+
+import java.util.Map;
+import java.util.stream.Collectors;
+
+/**
+ * The one-line Prometheus help text of each meter; docs/reference/metrics.md has the details. Pure.
+ */
+final class MetricHelpTexts {
+  /**
+   * One meter per line: its name, then its help text. A timer's text names the operation that is
+   * timed.
+   */
+  private static final String TEXTS =
+      """
+      curvefs.info Always 1; its labels say which process this is.
+      curvefs.metrics.port Port on which these metrics are served.
+      process.cpu.seconds CPU time of the process, user and system.
+      process.resident.memory.bytes Resident memory, Java heap and direct memory included.
+      process.heap.bytes Java heap in use, garbage that is not collected yet included.
+      process.open.fds Open file descriptors.
+      process.start.time.seconds When the process started, in seconds since 1970.
+
+      curvefs.fuse.operations Latency of FUSE requests, from arrival to reply.
+      curvefs.fuse.bytes.read Bytes returned by FUSE READ requests.
+      curvefs.fuse.bytes.written Bytes accepted by FUSE WRITE requests.
+      curvefs.fuse.opens.local Opens whose reads the kernel serves directly from the disk cache.
+      curvefs.meta.requests Requests to the metaservers; a retried request counts once.
+      curvefs.meta.answers Latency of metaserver requests, including retries.
+      curvefs.s3.requests Requests sent to the object store, including retries.
+      curvefs.s3.answers Latency of completed object store attempts, successful or not.
+      curvefs.s3.reissued GETs that took far longer than their peers and were sent again.
+      curvefs.s3.retries Object store attempts that failed and were retried.
+      curvefs.s3.errors Calls to the object store that failed after all retries.
+      curvefs.s3.outages Number of times the object store stopped responding.
+      curvefs.s3.outage.seconds Duration of the current object store outage; 0 if there is none.
+      curvefs.s3.bytes.sent Bytes of objects sent to the store, each attempt counted in full.
+      curvefs.s3.bytes.received Bytes of objects received from the store.
+      curvefs.cache.hits Reads that a tier of the block cache served.
+      curvefs.cache.misses Reads that a tier of the block cache could not serve.
+      curvefs.cache.bytes.served Bytes served by a tier.
+      curvefs.cache.bytes.stored Bytes of blocks written to the disk cache or to memcached.
+      curvefs.memcached.memory.bytes.max Memory of the memcached servers in service.
+      curvefs.memcached.ssd.bytes.max SSD space (extstore) of the memcached servers in service.
+      curvefs.memcached.usable.bytes File data that fits on the memcached servers in service.
+      curvefs.cache.blocks Blocks that a tier holds; always 0 for memcached.
+      curvefs.cache.bytes Space used by the blocks of a tier; always 0 for memcached.
+      curvefs.cache.evictions Blocks evicted from a tier.
+      curvefs.cache.drops Blocks that a tier did not admit.
+      curvefs.cache.errors Failed reads and writes of a tier, and damaged or forged values.
+      curvefs.cache.loads Blocks and ranges loaded from the object store.
+      curvefs.cache.prefetches Blocks whose read-ahead began.
+      curvefs.cache.prefetches.dropped Blocks not read ahead for lack of threads or memory.
+      curvefs.cache.leases.acquired Download leases that this mount took in memcached.
+      curvefs.cache.leases.waits Waits for a block that another host was downloading.
+      curvefs.cache.leases.wait.seconds Total duration of the waits for other hosts' downloads.
+      curvefs.cache.leases.timeouts Waits for another host's download that timed out.
+      curvefs.warmup.files Files of warmup jobs that are finished, by outcome.
+      curvefs.warmup.bytes Bytes that warmup jobs transferred into a tier.
+      curvefs.warmup.jobs Warmup jobs that are running or queued.
+      curvefs.volume.reads Reads of the volumes.
+      curvefs.volume.writes Writes to the volumes.
+      curvefs.volume.flushes Flushes of the volumes.
+      curvefs.volume.bytes.read Bytes read from the volumes, read-ahead included.
+      curvefs.volume.bytes.written Bytes written to the volumes.
+      curvefs.volume.bytes.discarded Bytes of freed space discarded on the volumes.
+      curvefs.volume.blocks.reserved Blocks that this mount has reserved and not used yet.
+      curvefs.buffer.bytes.used Bytes of the page pool in use by writes, reads and the memory tier.
+      curvefs.buffer.bytes.max Size of the page pool.
+      curvefs.buffer.waits Number of waits for free pages in the pool.
+      curvefs.write.buffer.bytes.used Bytes of writes that are buffered or in flight.
+      curvefs.write.files.dirty Open files with data that other hosts cannot see yet.
+      curvefs.handles.open Open files and directories.
+      curvefs.writeback.files Files with bytes in the write-back journal that are not committed.
+      curvefs.writeback.blocks Blocks in the write-back journal that are not committed.
+      curvefs.writeback.bytes Bytes in the write-back journal that are not committed.
+      curvefs.writeback.journal.bytes Disk space used by the write-back journal.
+      curvefs.writeback.journal.bytes.max Size limit of the journal; 0 without write-back.
+      curvefs.writeback.oldest.seconds Age of the oldest block in the write-back journal.
+      curvefs.writeback.throttled Closes and fsyncs delayed because of the write-back deadline.
+      curvefs.writeback.failures Failed attempts to read, upload or commit a block of the journal.
+      curvefs.writeback.failing 1 if the last upload or commit from the journal failed, else 0.
+      curvefs.writeback.damaged File ranges lost by the journal's disk.
+      curvefs.access.log.lines Lines written to the access log.
+      curvefs.access.log.dropped Requests that could not be written to the access log.
+
+      curvefs.server.requests Latency of requests on this metaserver, from arrival to response.
+      curvefs.server.disk.free.bytes Free space on the disk of the data directory.
+      curvefs.server.disk.total.bytes Size of the disk of the data directory.
+      curvefs.sessions Mounts that have a lease; 0 unless this server leads group 0.
+      curvefs.raft.entries Entries that this server proposed and that were applied.
+      curvefs.raft.commits Latency from proposing an entry to its response.
+      curvefs.raft.log.writes Latency of Raft log writes, each with one fsync.
+      curvefs.raft.applies Time to apply a batch of log entries.
+      curvefs.raft.leader 1 if this server leads the group, else 0.
+      curvefs.raft.leader.known 1 if this server leads the group or is in contact with its leader, else 0.
+      curvefs.raft.term Newest term in which this server led or followed.
+      curvefs.raft.last.index Last entry in this server's log.
+      curvefs.raft.committed.index Last entry that a majority has, as far as this server knows.
+      curvefs.raft.applied.index Last entry applied on this server.
+      curvefs.raft.log.bytes Approximate disk space used by the group's log.
+      curvefs.group.inodes Inodes in the group; 0 unless this server leads it.
+      curvefs.group.bytes Bytes of the files in the group; 0 unless this server leads it.
+      curvefs.group.open.files Files that some mount holds open; 0 unless this server leads.
+      curvefs.group.garbage.rows Rows whose objects are to be deleted, up to 10,000; leader only.
+      curvefs.group.orphans Unlinked files that may be open, up to 10,000; leader only.
+      curvefs.space.total.bytes Space on volumes that the group holds; leader only.
+      curvefs.space.used.bytes Space on volumes used by files; leader only.
+      curvefs.space.reserved.bytes Space on volumes that mounts have reserved; leader only.
+      curvefs.space.quarantined.bytes Freed space on volumes that is quarantined before reuse; leader only.
+      curvefs.store.rows Rows of the group, by RocksDB's estimate.
+      curvefs.store.file.bytes Size of the files of the group's rows.
+      curvefs.store.memory.bytes Size of the group's rows that are not flushed.
+      curvefs.store.block.cache.bytes Size of the RocksDB block cache, shared by all groups.
+      """;
+
+  private static final Map<String, String> BY_NAME =
+      TEXTS
+          .lines()
+          .filter(line -> !line.isEmpty())
+          .map(line -> line.split(" ", 2))
+          .collect(Collectors.toUnmodifiableMap(row -> row[0].replace('.', '_'), row -> row[1]));
+
+  private MetricHelpTexts() {}
+
+  /**
+   * Returns a metric's help text, or an empty string if it has none.
+   *
+   * @param family the metric's name in Prometheus
+   */
+  static String of(String family) {
+    String own = BY_NAME.get(family);
+    if (own != null) {
+      return own;
+    }
+    String text = BY_NAME.get(family.replaceFirst("_(total|seconds|seconds_max)$", ""));
+    if (text == null) {
+      return "";
+    }
+    return family.endsWith("_max") ? text + " Maximum over the last few minutes." : text;
+  }
+}

@@ -1,0 +1,114 @@
+package io.curvefs.runtime.metrics;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import io.curvefs.runtime.rpc.HostPort;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+
+/**
+ * Serves a process's meters at {@code http://HOST:PORT/metrics} in the Prometheus text format
+ * 0.0.4, each with its {@linkplain MetricHelpTexts help} and the {@linkplain ProcessLabels labels
+ * of the process}. One thread serves all requests; slow clients time out.
+ */
+public final class MetricsEndpoint implements AutoCloseable {
+  private static final String PATH = "/metrics";
+  private static final String TEXT_FORMAT = "text/plain; version=0.0.4; charset=utf-8";
+  private static final int CONNECTIONS_WAITING_MAX = 16;
+  private static final String SECONDS_MAX = "5";
+
+  static {
+    // Without these timeouts, a stalled client would block the only thread forever.
+    System.setProperty("sun.net.httpserver.maxReqTime", SECONDS_MAX);
+    System.setProperty("sun.net.httpserver.maxRspTime", SECONDS_MAX);
+  }
+
+  private final HttpServer server;
+  private final HostPort address;
+  private final ExecutorService thread;
+
+  private MetricsEndpoint(HttpServer server, HostPort address, ExecutorService thread) {
+    this.server = server;
+    this.address = address;
+    this.thread = thread;
+  }
+
+  /**
+   * Starts the endpoint.
+   *
+   * @param listen the listen address; port 0 selects a free port, which {@link #address} returns
+   * @param option the option that specified the address, for error messages
+   * @throws IOException with a one-line message that names the option and the fix
+   */
+  public static MetricsEndpoint start(
+      HostPort listen, PrometheusMeterRegistry registry, String option) throws IOException {
+    InetSocketAddress local = listen.resolve();
+    if (local.isUnresolved()) {
+      throw new IOException(option + "=" + listen + ": unknown host name");
+    }
+    HttpServer server;
+    try {
+      server = HttpServer.create(local, CONNECTIONS_WAITING_MAX);
+    } catch (IOException e) {
+      throw new IOException(
+          "%s=%s: cannot listen there (%s): choose another port, or 0 for any free one"
+              .formatted(option, listen, e.getMessage()),
+          e);
+    }
+    ExecutorService thread =
+        Executors.newSingleThreadExecutor(new DefaultThreadFactory("metrics", true));
+    server.setExecutor(thread);
+    server.createContext("/", exchange -> handle(exchange, registry));
+    server.start();
+    int port = server.getAddress().getPort();
+    Gauge.builder("curvefs.metrics.port", () -> port).register(registry);
+    return new MetricsEndpoint(server, new HostPort(listen.host(), port), thread);
+  }
+
+  private static void handle(HttpExchange exchange, PrometheusMeterRegistry registry)
+      throws IOException {
+    try (exchange) {
+      if (!exchange.getRequestURI().getPath().equals(PATH)) {
+        reply(exchange, 404, "text/plain", "the metrics are at " + PATH + "\n");
+      } else if (!exchange.getRequestMethod().equals("GET")) {
+        reply(exchange, 405, "text/plain", "metrics are read-only: use GET " + PATH + "\n");
+      } else {
+        reply(
+            exchange,
+            200,
+            TEXT_FORMAT,
+            PrometheusPageDecorator.decorate(registry.scrape(), ProcessLabels.of(registry)));
+      }
+    }
+  }
+
+  private static void reply(HttpExchange exchange, int status, String type, String text)
+      throws IOException {
+    byte[] body = text.getBytes(StandardCharsets.UTF_8);
+    exchange.getResponseHeaders().set("Content-Type", type);
+    exchange.sendResponseHeaders(status, body.length);
+    exchange.getResponseBody().write(body);
+  }
+
+  /** Returns the address that the endpoint listens on. */
+  public HostPort address() {
+    return address;
+  }
+
+  /** Returns the URL, for display and for scraping. */
+  public String url() {
+    return "http://" + address + PATH;
+  }
+
+  @Override
+  public void close() {
+    server.stop(0);
+    thread.shutdownNow();
+  }
+}

@@ -1,0 +1,231 @@
+package io.curvefs.runtime.rpc;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.TokenSource;
+import java.io.IOException;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Holds a client's tokens and selects the ones to present to a server. Once the client has
+ * authenticated with a cluster, it connects only to that cluster and only over TLS. Thread-safe.
+ */
+public final class ClientCredentials {
+  private static final int PRESENTED_TOKENS_MAX = 16;
+
+  /** Null for {@link #anonymous} credentials. */
+  private final @Nullable TokenSource source;
+
+  private final String fileSystem;
+
+  private volatile List<AccessToken> loadedTokens = List.of();
+  private volatile boolean isLoaded;
+
+  /** A token obtained from the cluster itself. */
+  private volatile @Nullable AccessToken adoptedToken;
+
+  private volatile @Nullable ByteString cluster;
+
+  /** How a connection is established. */
+  enum ConnectMode {
+    PLAIN,
+    /** Plaintext, unless the server responds that it requires authentication. */
+    KNOCK,
+    TLS
+  }
+
+  private ClientCredentials(@Nullable TokenSource source, String fileSystem) {
+    this.source = source;
+    this.fileSystem = fileSystem;
+  }
+
+  /**
+   * Creates credentials from a token source.
+   *
+   * @param fileSystem the file system to be used, whose tokens are presented first; if empty, admin
+   *     tokens are presented first
+   */
+  public static ClientCredentials of(TokenSource source, String fileSystem) {
+    return new ClientCredentials(source, fileSystem);
+  }
+
+  /** Uses this user's tokens: {@code $CURVEFS_TOKEN} if set, else the host's token files. */
+  public static ClientCredentials ofThisUser() {
+    return of(TokenSource.of(null), "");
+  }
+
+  /** Returns credentials that have no tokens until one is set with {@link #adopt}. */
+  public static ClientCredentials none() {
+    return of(new TokenSource.Keyring(List.of()), "");
+  }
+
+  /**
+   * Returns credentials that use TLS with any server and present no token. Used to fetch the
+   * initial secret.
+   */
+  public static ClientCredentials anonymous() {
+    return new ClientCredentials(null, "");
+  }
+
+  /** Presents this token first from now on, and stops using plaintext connections. */
+  public void adopt(AccessToken token) {
+    adoptedToken = token;
+    cluster = token.cluster();
+  }
+
+  /**
+   * Whether the client is bound to a cluster, by an adopted token or a successful authentication.
+   */
+  public boolean isBoundToCluster() {
+    return cluster != null;
+  }
+
+  /**
+   * Loads the tokens on first use and after an authentication failure. Blocks, so it must not run
+   * on an I/O thread.
+   */
+  void load() throws StatusException {
+    if (isLoaded) {
+      return;
+    }
+    try {
+      loadedTokens = source == null ? List.of() : source.read();
+      isLoaded = true;
+    } catch (IOException e) {
+      throw new StatusException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
+    }
+  }
+
+  boolean isLoaded() {
+    return isLoaded;
+  }
+
+  /** Forces a reload after an authentication failure, because the tokens may have been replaced. */
+  void invalidateTokens() {
+    isLoaded = false;
+  }
+
+  private List<AccessToken> tokens() {
+    return Stream.concat(Stream.ofNullable(adoptedToken), loadedTokens.stream()).toList();
+  }
+
+  boolean hasTokens() {
+    return !tokens().isEmpty();
+  }
+
+  /**
+   * Chooses how to connect. A token found in the keyring enforces TLS for the addresses that it
+   * lists, except on loopback, where a man in the middle is impossible and clusters are often
+   * recreated.
+   */
+  ConnectMode connectMode(HostPort server, boolean isLoopback) {
+    if (source == null
+        || source.isExplicit()
+        || isBoundToCluster()
+        || (!isLoopback && isListedInToken(server))) {
+      return ConnectMode.TLS;
+    }
+    return hasTokens() ? ConnectMode.KNOCK : ConnectMode.PLAIN;
+  }
+
+  private boolean isListedInToken(HostPort server) {
+    return tokens().stream()
+        .anyMatch(token -> token.content().getServersList().contains(server.toString()));
+  }
+
+  /**
+   * Selects the tokens to present to a server that has authenticated with a certificate; null for
+   * anonymous credentials.
+   *
+   * @throws StatusException if this client has no token for the server's cluster
+   */
+  @Nullable EnterRequest authRequestFor(HostPort server, ByteString fingerprint)
+      throws StatusException {
+    if (source == null) {
+      return null;
+    }
+    // retryable: the right cluster may come back
+    if (cluster != null && !fingerprint.equals(cluster)) {
+      throw new StatusException(
+          ErrorCode.UNREACHABLE,
+          ("a different cluster now responds at %s: is the disk of that metaserver's"
+                  + " --data-dir mounted?")
+              .formatted(server));
+    }
+    EnterRequest.Builder request = EnterRequest.newBuilder();
+    tokens().stream()
+        .filter(token -> token.cluster().equals(fingerprint))
+        .sorted(
+            Comparator.comparing((AccessToken token) -> !covers(token.grant()))
+                .thenComparing(token -> token.grant().getReadOnly())
+                .thenComparing(token -> -rank(token.grant())))
+        .limit(PRESENTED_TOKENS_MAX)
+        .forEach(token -> request.addTokens(token.content().getSigned()));
+    if (request.getTokensCount() > 0) {
+      return request.build();
+    }
+    throw source.isExplicit() || isListedInToken(server)
+        ? wrongClusterError(server)
+        : missingTokenError(server);
+  }
+
+  private boolean covers(Grant grant) {
+    return grant.getFileSystem() == 0 || grant.getFileSystemName().equals(fileSystem);
+  }
+
+  /**
+   * Ranks a grant. A grant for all file systems ranks highest; of two file systems with the same
+   * name, the newer one has the higher id.
+   */
+  private static int rank(Grant grant) {
+    return grant.getFileSystem() == 0 ? Integer.MAX_VALUE : grant.getFileSystem();
+  }
+
+  /** Records that a server has accepted the presented tokens. */
+  void onAuthenticated(ByteString fingerprint) {
+    cluster = fingerprint;
+  }
+
+  /** Returns the error for a failed TLS handshake. */
+  StatusException handshakeFailedError(HostPort server) {
+    if (isBoundToCluster()) { // a handshake succeeded earlier, so the token is not the cause
+      return new StatusException(
+          ErrorCode.UNREACHABLE,
+          "TLS handshake with " + server + " failed: is its metaserver running?");
+    }
+    return new StatusException(
+        ErrorCode.UNREACHABLE,
+        ("the metaserver at %s does not use TLS, which the token in %s requires: if"
+                + " authentication is disabled on that cluster, do not use the token")
+            .formatted(server, tokenLocation()));
+  }
+
+  private StatusException wrongClusterError(HostPort server) {
+    return new StatusException(
+        ErrorCode.BAD_TOKEN,
+        ("the token in %s belongs to a different cluster than the metaserver at %s:"
+                + " create one for that cluster with 'curvefs cluster token create', or use none"
+                + " if its authentication is disabled. If the token worked before: is the disk of"
+                + " that metaserver's --data-dir mounted?")
+            .formatted(tokenLocation(), server));
+  }
+
+  StatusException missingTokenError(HostPort server) {
+    return new StatusException(
+        ErrorCode.NO_TOKEN,
+        ("authentication required: no token found for the cluster at %s; run 'curvefs"
+                + " cluster token create' on a metaserver host, and put its output into %s")
+            .formatted(server, tokenLocation()));
+  }
+
+  private String tokenLocation() {
+    return source == null || source.location().isEmpty() ? "a token file" : source.location();
+  }
+}

@@ -1,0 +1,54 @@
+package io.curvefs.runtime.rpc;
+
+import io.curvefs.proto.RefusalMessage;
+import io.netty.buffer.ByteBuf;
+import io.netty.channel.Channel;
+import io.netty.channel.ChannelDuplexHandler;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelOption;
+import io.netty.channel.ChannelPromise;
+import io.netty.handler.codec.LengthFieldBasedFrameDecoder;
+import io.netty.handler.flush.FlushConsolidationHandler;
+
+/** Turns bytes into {@link RpcFrame}s and back. One per connection. */
+final class FrameCodec extends ChannelDuplexHandler {
+  /**
+   * Maximum number of flushes deferred while a connection is being read, so that many replies share
+   * one system call.
+   */
+  private static final int FLUSHES_CONSOLIDATED = 256;
+
+  private final RpcFrame.MethodAuthorizer authorizer;
+
+  private FrameCodec(RpcFrame.MethodAuthorizer authorizer) {
+    this.authorizer = authorizer;
+  }
+
+  static void install(Channel channel) {
+    install(channel, method -> {});
+  }
+
+  static void install(Channel channel, RpcFrame.MethodAuthorizer authorizer) {
+    channel.config().setOption(ChannelOption.TCP_NODELAY, true);
+    channel
+        .pipeline()
+        .addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true))
+        .addLast(new LengthFieldBasedFrameDecoder(RpcFrame.BYTES_MAX, 0, 4, 0, 4))
+        .addLast(new FrameCodec(authorizer));
+  }
+
+  @Override
+  public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
+    ByteBuf in = (ByteBuf) message;
+    try {
+      context.fireChannelRead(RpcFrame.decode(in, RefusalMessage.parser(), authorizer));
+    } finally {
+      in.release();
+    }
+  }
+
+  @Override
+  public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
+    context.write(((RpcFrame) message).encode(context.alloc()), promise);
+  }
+}

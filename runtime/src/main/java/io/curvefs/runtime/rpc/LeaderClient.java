@@ -1,0 +1,198 @@
+package io.curvefs.runtime.rpc;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+
+/**
+ * Sends requests to the leader of a Raft group. Caches the leader, follows redirects and tries the
+ * other members until the leader responds or the deadline expires. A request may be delivered more
+ * than once. Thread-safe.
+ */
+public final class LeaderClient {
+  /**
+   * Timeout of one attempt. A leader that crashed without closing its connections delays a call by
+   * this much, once.
+   */
+  private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
+
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
+
+  private final RpcClient rpc;
+  private final Function<GroupId, List<HostPort>> members;
+  private final ScheduledExecutorService timer;
+  private final Map<GroupId, HostPort> leaders = new ConcurrentHashMap<>();
+
+  /**
+   * Creates a client.
+   *
+   * @param members returns the currently known addresses of a group's servers; may return an empty
+   *     list
+   * @param timer schedules retries; runs only short tasks
+   */
+  public LeaderClient(
+      RpcClient rpc, Function<GroupId, List<HostPort>> members, ScheduledExecutorService timer) {
+    this.rpc = rpc;
+    this.members = members;
+    this.timer = timer;
+  }
+
+  /**
+   * Sends a request and retries until the leader responds.
+   *
+   * @return the reply; fails with a {@link StatusException} that carries the leader's error, or
+   *     UNREACHABLE or TIMED_OUT if no leader responded in time
+   */
+  public <T extends MessageLite> CompletableFuture<T> call(
+      GroupId group, RpcMethod method, MessageLite request, Class<T> replyType, Deadline deadline) {
+    return call(group, method, request, replyType, deadline, ATTEMPT_TIMEOUT);
+  }
+
+  /**
+   * Sends a request with a custom timeout per attempt.
+   *
+   * @param attemptTimeout the time after which a server is considered unresponsive
+   */
+  public <T extends MessageLite> CompletableFuture<T> call(
+      GroupId group,
+      RpcMethod method,
+      MessageLite request,
+      Class<T> replyType,
+      Deadline deadline,
+      Duration attemptTimeout) {
+    CompletableFuture<T> result = new CompletableFuture<>();
+    new RetryingCall<>(group, method, request, replyType, deadline, attemptTimeout, result)
+        .attempt();
+    return result;
+  }
+
+  /** Sends a request to the coordinator; see {@link #call}. */
+  public CompletableFuture<CoordinateReply> coordinate(
+      CoordinateRequest.Builder request, Duration timeout) {
+    return call(
+        GroupId.COORDINATOR,
+        RpcMethod.COORDINATE,
+        request.build(),
+        CoordinateReply.class,
+        Deadline.in(timeout));
+  }
+
+  private final class RetryingCall<T extends MessageLite> {
+    private final GroupId group;
+    private final RpcMethod method;
+    private final MessageLite request;
+    private final Class<T> replyType;
+    private final Deadline deadline;
+    private final Duration attemptTimeout;
+    private final CompletableFuture<T> result;
+    private int attempts;
+
+    RetryingCall(
+        GroupId group,
+        RpcMethod method,
+        MessageLite request,
+        Class<T> replyType,
+        Deadline deadline,
+        Duration attemptTimeout,
+        CompletableFuture<T> result) {
+      this.group = group;
+      this.method = method;
+      this.request = request;
+      this.replyType = replyType;
+      this.deadline = deadline;
+      this.attemptTimeout = attemptTimeout;
+      this.result = result;
+    }
+
+    void attempt() {
+      List<HostPort> known = members.apply(group);
+      HostPort leader = leaders.get(group);
+      if (leader == null && known.isEmpty()) {
+        retryAfterBackoff(
+            new StatusException(
+                ErrorCode.UNREACHABLE, "no server of group " + group + " is known"));
+        return;
+      }
+      HostPort target = leader != null ? leader : known.get(attempts % known.size());
+      rpc.call(target, method, request, replyType, deadline.leftAtMost(attemptTimeout))
+          .whenComplete(
+              (reply, failure) -> {
+                if (failure == null) {
+                  leaders.putIfAbsent(group, target);
+                  result.complete(reply);
+                } else {
+                  failed(target, RpcErrors.unwrap(failure));
+                }
+              });
+    }
+
+    private void failed(HostPort target, Throwable failure) {
+      if (failure instanceof NotLeaderException notLeader) {
+        leaders.remove(group, target);
+        Optional<HostPort> hint = notLeader.leader().map(LeaderClient::address);
+        if (hint.isPresent() && !hint.get().equals(target)) {
+          leaders.put(group, hint.get());
+          if (attempts < 2) {
+            attempts++;
+            attempt();
+            return;
+          }
+        }
+        retryAfterBackoff(
+            new StatusException(
+                ErrorCode.UNREACHABLE,
+                "group "
+                    + group
+                    + " has no leader: 'curvefs cluster' shows which metaservers are down"));
+      } else if (failure instanceof StatusException refused) {
+        switch (refused.errorCode()) {
+          case UNREACHABLE, TIMED_OUT -> {
+            leaders.remove(group, target);
+            retryAfterBackoff(refused);
+          }
+          case BUSY -> retryAfterBackoff(refused);
+          default -> result.completeExceptionally(refused);
+        }
+      } else {
+        result.completeExceptionally(failure);
+      }
+    }
+
+    private void retryAfterBackoff(StatusException last) {
+      attempts++;
+      long pause = BACKOFF_MILLIS.delay(attempts);
+      if (deadline.left().toMillis() <= pause) {
+        result.completeExceptionally(last);
+        return;
+      }
+      timer.schedule(this::attempt, pause, TimeUnit.MILLISECONDS);
+    }
+  }
+
+  /**
+   * Returns a group's cached leader: a server that has responded or was named in a redirect, and
+   * has not failed since.
+   */
+  public Optional<HostPort> cachedLeader(GroupId group) {
+    return Optional.ofNullable(leaders.get(group));
+  }
+
+  /** Where a server listens for requests. */
+  public static HostPort address(ServerInfo server) {
+    return new HostPort(server.getHost(), server.getPort());
+  }
+}

@@ -1,0 +1,81 @@
+package io.curvefs.runtime.rpc;
+
+import com.google.protobuf.MessageLite;
+import io.netty.bootstrap.Bootstrap;
+import io.netty.channel.ChannelOption;
+import io.netty.channel.nio.NioEventLoopGroup;
+import io.netty.channel.socket.nio.NioSocketChannel;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Sends requests to any number of servers, with one connection per server that is opened on first
+ * use and reopened after it breaks. Thread-safe.
+ */
+public final class RpcClient implements AutoCloseable {
+  private static final int CONNECT_MILLIS_MAX = 2_000;
+  private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(3);
+
+  private final NioEventLoopGroup threads;
+  private final Bootstrap bootstrap;
+  private final ConcurrentHashMap<HostPort, RpcConnection> connections = new ConcurrentHashMap<>();
+
+  private final Duration idleTimeout;
+
+  private final ClientCredentials credentials;
+
+  /** Creates a client that uses this user's tokens. */
+  public RpcClient(int ioThreads) {
+    this(ioThreads, ClientCredentials.ofThisUser());
+  }
+
+  public RpcClient(int ioThreads, ClientCredentials credentials) {
+    this(ioThreads, credentials, IDLE_TIMEOUT);
+  }
+
+  /**
+   * Creates a client with a custom idle timeout.
+   *
+   * @param idleTimeout see {@link RpcConnection}
+   */
+  RpcClient(int ioThreads, ClientCredentials credentials, Duration idleTimeout) {
+    this.credentials = credentials;
+    this.idleTimeout = idleTimeout;
+    threads = new NioEventLoopGroup(ioThreads, new DefaultThreadFactory("rpc-client", true));
+    bootstrap =
+        new Bootstrap()
+            .group(threads)
+            .channel(NioSocketChannel.class)
+            .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MILLIS_MAX);
+  }
+
+  /**
+   * Sends a request to one server.
+   *
+   * @param replyType the method's reply type; a mismatch fails at the first call
+   * @param timeout the maximum time to wait
+   * @return the reply; fails with {@link NotLeaderException} or with a {@link
+   *     io.curvefs.error.StatusException}: TIMED_OUT if the request may have been executed,
+   *     UNREACHABLE if it was not sent, or the server's error
+   */
+  public <T extends MessageLite> CompletableFuture<T> call(
+      HostPort address,
+      RpcMethod method,
+      MessageLite request,
+      Class<T> replyType,
+      Duration timeout) {
+    return connections
+        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, credentials, idleTimeout))
+        .call(method, request, timeout)
+        .thenApply(replyType::cast);
+  }
+
+  @Override
+  public void close() {
+    connections.values().forEach(RpcConnection::close);
+    threads.shutdownGracefully(0, 1, TimeUnit.SECONDS).syncUninterruptibly();
+  }
+}

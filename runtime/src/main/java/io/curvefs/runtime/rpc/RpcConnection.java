@@ -1,0 +1,451 @@
+package io.curvefs.runtime.rpc;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.RefusalMessage;
+import io.curvefs.runtime.auth.TlsContext;
+import io.netty.bootstrap.Bootstrap;
+import io.netty.channel.Channel;
+import io.netty.channel.ChannelFuture;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInitializer;
+import io.netty.channel.SimpleChannelInboundHandler;
+import io.netty.handler.ssl.SslHandler;
+import io.netty.util.concurrent.Future;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
+import java.security.cert.CertificateException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import javax.net.ssl.SSLEngine;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The connection to one server. Connects on demand and matches replies to requests. Thread-safe.
+ */
+final class RpcConnection {
+  /** Interval of the timeout check, and thus the maximum delay in detecting a timeout. */
+  private static final int SWEEP_MILLIS = 50;
+
+  /**
+   * Time allowed for the first handshake with a server, even if the request's timeout is shorter.
+   * Otherwise, before JIT compilation and on a busy host, a running server would be considered
+   * down.
+   */
+  private static final long FIRST_HANDSHAKE_MILLIS = 5000;
+
+  private final HostPort address;
+  private final Bootstrap bootstrap;
+  private final ClientCredentials credentials;
+  private final Duration idleTimeout;
+  private final AtomicLong nextId = new AtomicLong();
+
+  /** The pending or established connection. If null or failed, the next call reconnects. */
+  @GuardedBy("this")
+  private @Nullable CompletableFuture<Channel> connecting;
+
+  /** The server's last working address. The name is resolved again when connecting to it fails. */
+  private volatile @Nullable InetSocketAddress lastAddress;
+
+  private volatile boolean hasTriedTls;
+  private volatile boolean isAtFirstHandshake;
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  /**
+   * Creates a connection that is not yet established.
+   *
+   * @param idleTimeout if nothing is received for this long while a request is unanswered, the
+   *     connection is closed, so that the next call replaces a possibly dead connection
+   */
+  RpcConnection(
+      HostPort address, Bootstrap bootstrap, ClientCredentials credentials, Duration idleTimeout) {
+    this.credentials = credentials;
+    this.address = address;
+    this.bootstrap = bootstrap;
+    this.idleTimeout = idleTimeout;
+  }
+
+  CompletableFuture<MessageLite> call(RpcMethod method, MessageLite request, Duration timeout) {
+    CompletableFuture<MessageLite> reply = new CompletableFuture<>();
+    long millis = timeout.toMillis();
+    if (millis <= 0) {
+      reply.completeExceptionally(
+          new StatusException(
+              ErrorCode.UNREACHABLE, "timed out before the request could be sent to " + address));
+      return reply;
+    }
+    RpcFrame frame =
+        new RpcFrame(
+            nextId.incrementAndGet(),
+            RpcFrame.Kind.REQUEST,
+            method,
+            (int) Math.min(millis, Integer.MAX_VALUE),
+            request);
+    CompletableFuture<Channel> connected = channel();
+    // ensures that a request reported as not sent is never sent
+    AtomicBoolean decided = new AtomicBoolean();
+    if (!connected.isDone()) {
+      Runnable giveUp =
+          () -> {
+            if (!decided.getAndSet(true)) {
+              reply.completeExceptionally(unreachable(null));
+            }
+          };
+      schedule(
+          millis, () -> schedule(isAtFirstHandshake ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
+    }
+    connected.whenComplete(
+        (channel, failure) -> {
+          if (decided.getAndSet(true)) {
+            return;
+          }
+          if (failure == null) {
+            send(channel, frame, reply, true);
+          } else {
+            Throwable cause = RpcErrors.unwrap(failure);
+            reply.completeExceptionally(
+                cause instanceof StatusException ? cause : unreachable(cause));
+          }
+        });
+    return reply;
+  }
+
+  private void schedule(long millis, Runnable task) {
+    bootstrap.config().group().schedule(task, millis, TimeUnit.MILLISECONDS);
+  }
+
+  private synchronized CompletableFuture<Channel> channel() {
+    if (closed) {
+      throw new IllegalStateException("closed");
+    }
+    CompletableFuture<Channel> current = connecting;
+    boolean usable =
+        current != null
+            && (!current.isDone()
+                || (!current.isCompletedExceptionally() && isUsable(current.join())));
+    if (current == null || !usable) {
+      current = connect();
+      connecting = current;
+    }
+    return current;
+  }
+
+  /**
+   * Whether the channel can carry new requests. TLS or a different token may have become necessary.
+   */
+  private boolean isUsable(Channel channel) {
+    ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
+    return channel.isActive()
+        && replies != null
+        && !replies.isAuthRejected
+        && (!credentials.isBoundToCluster() || channel.pipeline().get(SslHandler.class) != null);
+  }
+
+  /**
+   * Resolves names and loads tokens on a separate thread. Both can be slow, and callers must keep
+   * processing responses from other servers.
+   */
+  private CompletableFuture<Channel> connect() {
+    InetSocketAddress before = lastAddress;
+    if (before != null && credentials.isLoaded()) {
+      return connect(before);
+    }
+    return CompletableFuture.completedFuture(address)
+        .thenComposeAsync(
+            named -> {
+              try {
+                credentials.load();
+              } catch (StatusException e) {
+                return CompletableFuture.failedFuture(e);
+              }
+              return connect(before != null ? before : named.resolve());
+            },
+            task -> {
+              Thread resolving = new Thread(task, "rpc-resolve");
+              resolving.setDaemon(true);
+              resolving.start();
+            });
+  }
+
+  private CompletableFuture<Channel> connect(InetSocketAddress target) {
+    if (target.isUnresolved()) {
+      return CompletableFuture.failedFuture(new UnknownHostException("unknown host"));
+    }
+    return switch (credentials.connectMode(address, target.getAddress().isLoopbackAddress())) {
+      case PLAIN -> open(target);
+      case KNOCK -> open(target).thenCompose(channel -> probePlaintext(channel, target));
+      case TLS -> open(target).thenCompose(this::authenticate);
+    };
+  }
+
+  private CompletableFuture<Channel> open(InetSocketAddress target) {
+    CompletableFuture<Channel> connected = new CompletableFuture<>();
+    ChannelFuture channel =
+        bootstrap
+            .clone()
+            .handler(
+                new ChannelInitializer<Channel>() {
+                  @Override
+                  protected void initChannel(Channel channel) {
+                    FrameCodec.install(channel);
+                    channel.pipeline().addLast(new ReplyHandler());
+                  }
+                })
+            .connect(target);
+    channel.addListener(
+        done -> {
+          lastAddress = done.isSuccess() ? target : null;
+          if (done.isSuccess()) {
+            connected.complete(channel.channel());
+          } else {
+            connected.completeExceptionally(done.cause());
+          }
+        });
+    return connected;
+  }
+
+  /** Probes the server in plaintext, and reconnects with TLS if it requires authentication. */
+  private CompletableFuture<Channel> probePlaintext(Channel channel, InetSocketAddress target) {
+    return sendSetupRequest(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
+        .thenApply(hello -> channel)
+        .exceptionallyCompose(
+            failure -> {
+              channel.close();
+              return RpcErrors.hasCode(failure, ErrorCode.NO_TOKEN)
+                  ? open(target).thenCompose(this::authenticate)
+                  : setupFailed(failure);
+            });
+  }
+
+  /** Authenticates the server through TLS, then presents the tokens for its cluster. */
+  private CompletableFuture<Channel> authenticate(Channel channel) {
+    isAtFirstHandshake = !hasTriedTls;
+    hasTriedTls = true;
+    SslHandler tls = OptionalTlsHandler.handler(ClientTlsHolder.ONE.client());
+    CompletableFuture<SSLEngine> handshake = new CompletableFuture<>();
+    channel.pipeline().addFirst(tls);
+    tls.handshakeFuture()
+        .addListener(
+            done -> {
+              if (done.isSuccess()) {
+                handshake.complete(tls.engine());
+              } else {
+                handshake.completeExceptionally(credentials.handshakeFailedError(address));
+              }
+            });
+    return handshake
+        .thenCompose(engine -> presentTokens(channel, engine))
+        .whenComplete((entered, failure) -> isAtFirstHandshake = false)
+        .exceptionallyCompose(
+            failure -> {
+              channel.close();
+              if (RpcErrors.isAuthFailure(failure)) {
+                credentials.invalidateTokens();
+              }
+              return setupFailed(failure);
+            });
+  }
+
+  private CompletableFuture<Channel> presentTokens(Channel channel, SSLEngine handshake) {
+    try {
+      ByteString cluster = TlsContext.peer(handshake);
+      EnterRequest authRequest = credentials.authRequestFor(address, cluster);
+      if (authRequest == null) {
+        return CompletableFuture.completedFuture(channel);
+      }
+      return sendSetupRequest(channel, RpcMethod.ENTER, authRequest)
+          .thenApply(
+              reply -> {
+                credentials.onAuthenticated(cluster);
+                return channel;
+              });
+    } catch (IOException | CertificateException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+  }
+
+  /**
+   * Reports a timeout during connection setup as UNREACHABLE, because the caller's request was not
+   * sent.
+   */
+  private CompletableFuture<Channel> setupFailed(Throwable failure) {
+    return CompletableFuture.failedFuture(
+        RpcErrors.hasCode(failure, ErrorCode.TIMED_OUT)
+            ? unreachable(RpcErrors.unwrap(failure))
+            : failure);
+  }
+
+  private CompletableFuture<MessageLite> sendSetupRequest(
+      Channel channel, RpcMethod method, MessageLite request) {
+    CompletableFuture<MessageLite> reply = new CompletableFuture<>();
+    int millis = (int) OptionalTlsHandler.HANDSHAKE_TIMEOUT.toMillis();
+    send(
+        channel,
+        new RpcFrame(nextId.incrementAndGet(), RpcFrame.Kind.REQUEST, method, millis, request),
+        reply,
+        false);
+    return reply;
+  }
+
+  /** Lazily holds the client's TLS context, which is slow to create. */
+  private static final class ClientTlsHolder {
+    static final TlsContext ONE = TlsContext.withoutKey();
+  }
+
+  private void send(
+      Channel channel,
+      RpcFrame frame,
+      CompletableFuture<MessageLite> reply,
+      boolean isSetupComplete) {
+    ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
+    if (replies == null) {
+      reply.completeExceptionally(unreachable(null));
+      return;
+    }
+    replies.isSetupComplete = isSetupComplete;
+    Deadline deadline = Deadline.in(Duration.ofMillis(frame.timeoutMillis()));
+    replies.waiting.put(frame.id(), new PendingRequest(reply, deadline, System.nanoTime()));
+    channel.writeAndFlush(frame);
+    if (!channel.isActive()) {
+      replies.failAll(); // the connection broke before the reply was registered
+    }
+  }
+
+  private StatusException unreachable(@Nullable Throwable cause) {
+    String why = cause == null ? "" : " (" + cause.getMessage() + ")";
+    return new StatusException(
+        ErrorCode.UNREACHABLE,
+        "cannot connect to a metaserver at " + address + why + ": is it running?");
+  }
+
+  synchronized void close() {
+    closed = true;
+    if (connecting != null) {
+      connecting.thenAccept(Channel::close);
+    }
+  }
+
+  /**
+   * A request that awaits its reply.
+   *
+   * @param sent the send time on the monotonic clock
+   */
+  private record PendingRequest(
+      CompletableFuture<MessageLite> reply, Deadline deadline, long sent) {}
+
+  /** Tracks the in-flight requests of one connection and completes them with their replies. */
+  private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
+    final ConcurrentHashMap<Long, PendingRequest> waiting = new ConcurrentHashMap<>();
+    private @Nullable Future<?> sweep;
+
+    /** Whether connection setup is complete, so that the requests come from callers. */
+    volatile boolean isSetupComplete;
+
+    /** Whether the server has rejected this connection's token, or its lack of one. */
+    volatile boolean isAuthRejected;
+
+    /** When the last reply arrived. */
+    private long lastReplyNanos = System.nanoTime();
+
+    @Override
+    public void channelActive(ChannelHandlerContext context) {
+      sweep =
+          context
+              .executor()
+              .scheduleAtFixedRate(
+                  () -> failOverdue(context), SWEEP_MILLIS, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    @Override
+    protected void channelRead0(ChannelHandlerContext context, RpcFrame frame) {
+      lastReplyNanos = System.nanoTime();
+      PendingRequest pending = waiting.remove(frame.id());
+      if (pending == null) {
+        return; // the request has already timed out
+      }
+      if (frame.body() instanceof RefusalMessage refusal) {
+        pending.reply.completeExceptionally(toException(context, refusal));
+      } else {
+        pending.reply.complete(frame.body());
+      }
+    }
+
+    /**
+     * Converts an error reply. After an authentication failure, the next call reconnects with
+     * reloaded tokens.
+     */
+    private Exception toException(ChannelHandlerContext context, RefusalMessage message) {
+      Exception refusal = RpcErrors.toException(message);
+      if (!isSetupComplete || !RpcErrors.isAuthFailure(refusal)) {
+        return refusal;
+      }
+      boolean isPlain = context.pipeline().get(SslHandler.class) == null;
+      boolean hasTokens = credentials.hasTokens();
+      credentials.invalidateTokens();
+      isAuthRejected = true;
+      // if the client has tokens, authentication was enabled after this connection was opened
+      if (isPlain) {
+        return hasTokens ? unreachable(refusal) : credentials.missingTokenError(address);
+      }
+      return refusal;
+    }
+
+    @Override
+    public void channelInactive(ChannelHandlerContext context) {
+      if (sweep != null) {
+        sweep.cancel(false);
+      }
+      failAll();
+    }
+
+    @Override
+    public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
+      context.close();
+    }
+
+    private void failOverdue(ChannelHandlerContext context) {
+      boolean silent = false;
+      for (Map.Entry<Long, PendingRequest> each : waiting.entrySet()) {
+        PendingRequest pending = each.getValue();
+        if (pending.deadline.hasPassed()) {
+          long now = System.nanoTime();
+          silent |= Math.min(now - pending.sent, now - lastReplyNanos) > idleTimeout.toNanos();
+          fail(each.getKey(), "request to " + address + " timed out");
+        }
+      }
+      if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(context.channel()))) {
+        context.close();
+      }
+    }
+
+    /**
+     * Fails all in-flight requests with TIMED_OUT, because they may have been executed before the
+     * connection broke.
+     */
+    void failAll() {
+      for (Long id : waiting.keySet()) {
+        fail(id, "the connection to " + address + " was lost");
+      }
+    }
+
+    private void fail(Long id, String why) {
+      PendingRequest pending = waiting.remove(id);
+      if (pending != null) {
+        pending.reply.completeExceptionally(new StatusException(ErrorCode.TIMED_OUT, why));
+      }
+    }
+  }
+}

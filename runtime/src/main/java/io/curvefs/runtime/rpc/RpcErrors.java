@@ -1,0 +1,98 @@
+package io.curvefs.runtime.rpc;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.RefusalMessage;
+import java.io.Serial;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.RejectedExecutionException;
+
+/** Converts errors between their wire form, exceptions and failed futures. */
+public final class RpcErrors {
+  private RpcErrors() {}
+
+  /**
+   * Converts a failure to its wire form. Expected errors keep their code; any other failure becomes
+   * an internal error.
+   */
+  static RefusalMessage toMessage(Throwable failure) {
+    Throwable cause = unwrap(failure);
+    if (cause instanceof NotLeaderException notLeader) {
+      RefusalMessage.Builder message =
+          RefusalMessage.newBuilder()
+              .setCode(ErrorCode.NOT_LEADER.code())
+              .setDetail(ErrorCode.NOT_LEADER.text());
+      notLeader.leader().ifPresent(message::setLeader);
+      return message.build();
+    }
+    if (cause instanceof StatusException refused) {
+      return message(refused.errorCode(), String.valueOf(refused.getMessage()));
+    }
+    if (cause instanceof RejectedExecutionException) {
+      return message(ErrorCode.BUSY, "the metaserver is overloaded");
+    }
+    return message(ErrorCode.INTERNAL, "internal error: the metaserver's log has the cause");
+  }
+
+  private static RefusalMessage message(ErrorCode refusal, String detail) {
+    return RefusalMessage.newBuilder().setCode(refusal.code()).setDetail(detail).build();
+  }
+
+  static Exception toException(RefusalMessage message) {
+    ErrorCode refusal = ErrorCode.ofCode(message.getCode());
+    if (refusal == ErrorCode.NOT_LEADER) {
+      return new NotLeaderException(message.hasLeader() ? message.getLeader() : null);
+    }
+    return new StatusException(refusal, message.getDetail());
+  }
+
+  /**
+   * Returns a failed future whose failure is already wrapped, without a stack trace. Dependent
+   * stages pass it on unchanged. They would wrap any other failure themselves, and that wrapper's
+   * stack trace costs more than most requests.
+   */
+  public static <T> CompletableFuture<T> failed(Throwable failure) {
+    return CompletableFuture.failedFuture(new StacklessCompletionException(failure));
+  }
+
+  /** Returns a future that has failed with the given error code. */
+  public static <T> CompletableFuture<T> failedWith(ErrorCode refusal, String detail) {
+    return CompletableFuture.failedFuture(new StatusException(refusal, detail));
+  }
+
+  private static final class StacklessCompletionException extends CompletionException {
+    @Serial private static final long serialVersionUID = 1;
+
+    StacklessCompletionException(Throwable cause) {
+      super(cause);
+    }
+
+    @Override
+    @SuppressWarnings("UnsynchronizedOverridesSynchronized") // does nothing at all
+    public Throwable fillInStackTrace() {
+      return this;
+    }
+  }
+
+  /** Whether a future's failure has the given error code. */
+  public static boolean hasCode(Throwable failure, ErrorCode refusal) {
+    return unwrap(failure) instanceof StatusException refused && refused.errorCode() == refusal;
+  }
+
+  /** Whether a future's failure is due to a missing or invalid token. */
+  public static boolean isAuthFailure(Throwable failure) {
+    return hasCode(failure, ErrorCode.NO_TOKEN) || hasCode(failure, ErrorCode.BAD_TOKEN);
+  }
+
+  /** Returns the cause of a failure without the wrapper exceptions of futures. */
+  public static Throwable unwrap(Throwable failure) {
+    Throwable cause = failure;
+    while ((cause instanceof CompletionException || cause instanceof ExecutionException)
+        && cause.getCause() != null) {
+      cause = cause.getCause();
+    }
+    return cause;
+  }
+}

@@ -1,0 +1,44 @@
+package io.curvefs.objectstore.s3;
+
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
+import software.amazon.awssdk.core.interceptor.Context;
+import software.amazon.awssdk.core.interceptor.ExecutionAttribute;
+import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
+import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
+
+/** Counts and times each request that the SDK sends. The SDK is used only for deletes. */
+final class DeleteMetricsInterceptor implements ExecutionInterceptor {
+  /** The time at which the request was sent. */
+  private static final ExecutionAttribute<Long> BEGUN = new ExecutionAttribute<>("curvefs.begun");
+
+  private final ObjectStoreMetrics metrics;
+
+  DeleteMetricsInterceptor(ObjectStoreMetrics metrics) {
+    this.metrics = metrics;
+  }
+
+  @Override
+  public void beforeTransmission(
+      Context.BeforeTransmission context, ExecutionAttributes attributes) {
+    metrics.request(Verb.DELETE);
+    attributes.putAttribute(BEGUN, System.nanoTime());
+  }
+
+  @Override
+  public void afterExecution(Context.AfterExecution context, ExecutionAttributes attributes) {
+    ended(attributes);
+  }
+
+  @Override
+  public void onExecutionFailure(Context.FailedExecution context, ExecutionAttributes attributes) {
+    ended(attributes);
+  }
+
+  private void ended(ExecutionAttributes attributes) {
+    Long begun = attributes.getAttribute(BEGUN);
+    if (begun != null) { // it may have failed before anything was sent
+      metrics.ended(Verb.DELETE, System.nanoTime() - begun);
+    }
+  }
+}

@@ -1,0 +1,45 @@
+package io.curvefs.objectstore.s3;
+
+import java.io.IOException;
+import javax.xml.stream.XMLStreamException;
+import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
+import software.amazon.awssdk.services.s3.model.S3Exception;
+
+/** Converts an error response into the exception that the SDK would throw for it. */
+final class ErrorResponseParser {
+  private static final int XML_BYTES_MAX = 64 << 10;
+
+  private ErrorResponseParser() {}
+
+  /** Builds the exception, reading the body to its end unless it exceeds the size limit. */
+  static AwsServiceException of(S3HttpResponse response) throws IOException {
+    AwsErrorDetails.Builder details =
+        AwsErrorDetails.builder().serviceName("S3").errorMessage("HTTP " + response.status());
+    read(response.readRemaining(XML_BYTES_MAX), details);
+    return S3Exception.builder()
+        .awsErrorDetails(details.build())
+        .statusCode(response.status())
+        .requestId(response.header("x-amz-request-id"))
+        .build();
+  }
+
+  /**
+   * Parses on a best-effort basis: a proxy may respond in HTML, and a response may be truncated.
+   */
+  private static void read(byte[] xml, AwsErrorDetails.Builder details) {
+    try {
+      S3XmlParser.walk(
+          xml,
+          (name, text) -> {
+            if (name.equals("Code")) {
+              details.errorCode(text.strip());
+            } else if (name.equals("Message")) {
+              details.errorMessage(text.strip());
+            }
+          });
+    } catch (XMLStreamException e) {
+      // Keep the fields that were parsed before the error.
+    }
+  }
+}

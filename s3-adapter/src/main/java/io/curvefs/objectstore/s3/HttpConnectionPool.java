@@ -1,0 +1,227 @@
+package io.curvefs.objectstore.s3;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.ThreadLocalRandom;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The connection pool for one service, optionally through a proxy. Callers are responsible for
+ * limiting the number of concurrent connections. Thread-safe.
+ */
+final class HttpConnectionPool {
+  /**
+   * Connections that are idle for longer are discarded. The server may have disappeared without
+   * closing them, and each retry would then pick another dead connection.
+   */
+  static final Duration IDLE_MAX = Duration.ofSeconds(10);
+
+  /**
+   * Connections that are idle for less than this skip the staleness check, because the server is
+   * unlikely to have closed them.
+   */
+  private static final Duration STALE_CHECK_AFTER = Duration.ofSeconds(1);
+
+  private record IdleConnection(HttpConnection connection, long sinceNanos) {
+    boolean isLongerThan(Duration duration) {
+      return System.nanoTime() - sinceNanos > duration.toNanos();
+    }
+  }
+
+  private final BucketUrl to;
+  private final @Nullable HttpProxy proxy;
+  private final S3Limits limits;
+
+  /** Most recently used first. */
+  private final Deque<IdleConnection> idle = new ConcurrentLinkedDeque<>();
+
+  private final Set<BlockingTcpConnection> busy = ConcurrentHashMap.newKeySet();
+  private final EndpointAddressSelector addresses =
+      new EndpointAddressSelector(ThreadLocalRandom.current().nextInt(1 << 16), System::nanoTime);
+  private volatile boolean closed;
+
+  HttpConnectionPool(BucketUrl to, @Nullable HttpProxy proxy, S3Limits limits) {
+    this.to = to;
+    this.proxy = proxy;
+    this.limits = limits;
+  }
+
+  /**
+   * Returns an idle connection or opens a new one. The caller must give it back.
+   *
+   * @param timeLeft the connection is aborted after this time, or after a stall
+   */
+  HttpConnection acquire(Duration timeLeft) throws IOException {
+    for (IdleConnection next : idle) {
+      BlockingTcpConnection wire = next.connection.wire();
+      InetAddress address = wire.address();
+      if ((address != null && addresses.isAvoided(address)) || !idle.removeFirstOccurrence(next)) {
+        continue;
+      }
+      begin(wire, timeLeft);
+      if (!next.isLongerThan(IDLE_MAX)
+          && !(next.isLongerThan(STALE_CHECK_AFTER) && wire.isStale())) {
+        return next.connection;
+      }
+      discard(wire);
+    }
+    return acquireNew(timeLeft);
+  }
+
+  /** Like {@link #acquire}, but always opens a new connection. */
+  HttpConnection acquireNew(Duration timeLeft) throws IOException {
+    BlockingTcpConnection wire = new BlockingTcpConnection();
+    begin(wire, timeLeft);
+    boolean open = false;
+    try {
+      HttpConnection connection = open(wire);
+      open = true;
+      return connection;
+    } catch (IOException e) {
+      failed(wire);
+      throw wire.cause(e);
+    } finally {
+      if (!open) {
+        discard(wire);
+      }
+    }
+  }
+
+  /**
+   * Records that this connection's server has failed, so that other addresses are preferred for a
+   * while.
+   */
+  void failed(BlockingTcpConnection wire) {
+    InetAddress address = wire.address();
+    if (address != null && !Thread.currentThread().isInterrupted()) {
+      addresses.failed(address, EndpointAddressSelector.AFTER_REQUEST_FAILURE);
+    }
+  }
+
+  private void begin(BlockingTcpConnection wire, Duration timeLeft) {
+    wire.begin(timeLeft);
+    busy.add(wire);
+  }
+
+  private void discard(BlockingTcpConnection wire) {
+    busy.remove(wire);
+    wire.close();
+  }
+
+  /**
+   * Returns a connection to the pool.
+   *
+   * @param reusable whether it can be reused for another request
+   */
+  void release(HttpConnection connection, boolean reusable) {
+    busy.remove(connection.wire());
+    if (!reusable || !connection.wire().isOpen()) { // look() may have just aborted it
+      connection.wire().close();
+      return;
+    }
+    idle.addFirst(new IdleConnection(connection, System.nanoTime()));
+    if (closed) {
+      closeIdle();
+    }
+  }
+
+  private HttpConnection open(BlockingTcpConnection wire) throws IOException {
+    if (closed) {
+      throw new IOException("the store is closed");
+    }
+    if (proxy == null) {
+      wire.connect(to.host(), to.port(), limits.connectTimeout(), addresses);
+    } else {
+      String host = proxy.address().getHost();
+      int port = proxy.address().getPort();
+      wire.connect(host, port, limits.connectTimeout(), addresses);
+      if ("https".equals(proxy.address().getScheme())) {
+        wire.startTls(host, port);
+      }
+    }
+    if (to.secure()) {
+      if (proxy != null) {
+        openTunnel(wire);
+      }
+      wire.startTls(to.host(), to.port());
+    }
+    return new HttpConnection(wire);
+  }
+
+  private void openTunnel(BlockingTcpConnection wire) throws IOException {
+    String there = to.host() + ":" + to.port();
+    Map<String, String> headers = new TreeMap<>(proxyAuthHeaders());
+    headers.put("host", there);
+    S3HttpResponse response = new HttpConnection(wire).send("CONNECT", there, headers, List.of());
+    if (response.status() / 100 != 2) {
+      throw ErrorResponseParser.of(response);
+    }
+  }
+
+  /**
+   * Returns the request target for a path: an absolute URL for a plain HTTP proxy, otherwise the
+   * path.
+   */
+  String target(String path) {
+    return proxy == null || to.secure() ? path : "http://" + to.authority() + path;
+  }
+
+  /**
+   * Returns the proxy headers that each request must carry. Empty for a tunnel, where they would
+   * reach the store.
+   */
+  Map<String, String> proxyHeaders() {
+    return to.secure() ? Map.of() : proxyAuthHeaders();
+  }
+
+  private Map<String, String> proxyAuthHeaders() {
+    if (proxy == null || proxy.user().isEmpty()) {
+      return Map.of();
+    }
+    String login = proxy.user() + ":" + proxy.password();
+    return Map.of(
+        "proxy-authorization",
+        "Basic " + Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)));
+  }
+
+  /**
+   * Closes connections that have stalled, exceeded their deadline or been idle too long. Must be
+   * called frequently.
+   */
+  void checkTimeouts() {
+    long now = System.nanoTime();
+    for (BlockingTcpConnection wire : busy) {
+      wire.checkTimeouts(now, limits.stallTimeout());
+    }
+    for (IdleConnection last = idle.peekLast();
+        last != null && last.isLongerThan(IDLE_MAX) && idle.removeLastOccurrence(last);
+        last = idle.peekLast()) {
+      last.connection.wire().close();
+    }
+  }
+
+  /** Closes all connections. In-flight requests fail. */
+  void close() {
+    closed = true;
+    closeIdle();
+    for (BlockingTcpConnection wire : busy) {
+      wire.abort(new IOException("the store is closed"));
+    }
+  }
+
+  private void closeIdle() {
+    for (IdleConnection next = idle.pollFirst(); next != null; next = idle.pollFirst()) {
+      next.connection.wire().close();
+    }
+  }
+}

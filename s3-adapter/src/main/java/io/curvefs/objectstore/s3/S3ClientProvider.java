@@ -1,0 +1,159 @@
+package io.curvefs.objectstore.s3;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
+import software.amazon.awssdk.auth.credentials.AwsCredentials;
+import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
+import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
+
+/**
+ * Provides the clients for the bucket's current location: our own HTTP client, and the SDK client
+ * for operations that only metaservers perform. Thread-safe.
+ */
+final class S3ClientProvider {
+
+  /**
+   * The clients for one location.
+   *
+   * @param sdk used for deletes
+   */
+  record EndpointClients(
+      S3Location location,
+      @Nullable HttpProxy proxy,
+      HttpConnectionPool connections,
+      S3HttpClient objects,
+      LazySdkClient sdk) {
+
+    String bucket() {
+      return location.bucket();
+    }
+
+    /** Whether these clients address the same bucket in the same way. Credentials are ignored. */
+    private boolean matches(S3Location wanted) {
+      return wanted.bucket().equals(location.bucket())
+          && wanted.endpoint().equals(location.endpoint())
+          && wanted.region().equals(location.region())
+          && wanted.virtualHost() == location.virtualHost();
+    }
+  }
+
+  private static final Logger log = LoggerFactory.getLogger(S3ClientProvider.class);
+
+  private final Supplier<S3Location> locationSupplier;
+  private final S3Limits limits;
+  private final ObjectStoreMetrics metrics;
+  private final CurrentCredentialsProvider credentials = new CurrentCredentialsProvider();
+
+  /** Includes the clients of former locations, which may still be in use. A bucket rarely moves. */
+  private final List<EndpointClients> all = new CopyOnWriteArrayList<>();
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  private volatile EndpointClients current;
+
+  /**
+   * Creates the provider.
+   *
+   * @param locationSupplier supplies the bucket's location; queried before each request
+   */
+  S3ClientProvider(
+      Supplier<S3Location> locationSupplier, S3Limits limits, ObjectStoreMetrics metrics) {
+    this.locationSupplier = locationSupplier;
+    this.limits = limits;
+    this.metrics = metrics;
+    this.current = open(locationSupplier.get());
+    all.add(current);
+  }
+
+  /** Returns the clients to use for the next request. */
+  EndpointClients current() {
+    S3Location wanted = locationSupplier.get();
+    EndpointClients known = current;
+    return known.matches(wanted) ? known : switchTo(wanted);
+  }
+
+  private synchronized EndpointClients switchTo(S3Location wanted) {
+    if (!closed && !current.matches(wanted)) {
+      log.info("the bucket is now accessed at {}", wanted.display());
+      current = open(wanted);
+      all.add(current);
+    }
+    return current;
+  }
+
+  private EndpointClients open(S3Location location) {
+    HttpProxy proxy = HttpProxy.of(location.url(), System.getenv());
+    LazySdkClient sdk = new LazySdkClient(location, proxy, limits, credentials, metrics);
+    BucketUrl url =
+        location.endpoint().isEmpty()
+            ? BucketUrl.fromObjectUrl(sdk.urlOfObject())
+            : BucketUrl.of(location);
+    HttpConnectionPool connections = new HttpConnectionPool(url, proxy, limits);
+    S3HttpClient objects =
+        new S3HttpClient(
+            url,
+            location.region(),
+            connections,
+            limits.concurrentReadsMax(),
+            credentials::resolveCredentials,
+            metrics);
+    return new EndpointClients(location, proxy, connections, objects, sdk);
+  }
+
+  /** Aborts connections that have stalled or timed out. Must be called frequently. */
+  void checkTimeouts() {
+    all.forEach(
+        clients -> {
+          clients.connections.checkTimeouts();
+          clients.objects.abortStragglers();
+        });
+  }
+
+  /** Closes the clients, their connections and the resources of the default credential chain. */
+  void close() {
+    synchronized (this) {
+      closed = true;
+    }
+    for (EndpointClients clients : all) {
+      clients.connections.close();
+      clients.sdk.close();
+    }
+    credentials.close();
+  }
+
+  /** Resolves the current credentials for each request. Creates the default chain lazily. */
+  private final class CurrentCredentialsProvider implements AwsCredentialsProvider {
+    @GuardedBy("this")
+    private @Nullable DefaultCredentialsProvider chain;
+
+    @Override
+    public AwsCredentials resolveCredentials() {
+      return locationSupplier.get().credentials() instanceof S3Credentials.StaticKeys keys
+          ? AwsBasicCredentials.create(keys.accessKey(), keys.secretKey())
+          : chain().resolveCredentials();
+    }
+
+    private synchronized DefaultCredentialsProvider chain() {
+      if (chain == null) {
+        chain = DefaultCredentialsProvider.builder().build();
+      }
+      return chain;
+    }
+
+    synchronized void close() {
+      if (chain != null) {
+        chain.close();
+      }
+    }
+  }
+}

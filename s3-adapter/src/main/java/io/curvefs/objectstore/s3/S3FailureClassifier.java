@@ -1,0 +1,308 @@
+package io.curvefs.objectstore.s3;
+
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.S3Location;
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.NoRouteToHostException;
+import java.net.SocketTimeoutException;
+import java.net.UnknownHostException;
+import java.nio.channels.ClosedByInterruptException;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeoutException;
+import javax.net.ssl.SSLException;
+import org.apache.hc.client5.http.ConnectTimeoutException;
+import org.jspecify.annotations.Nullable;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
+import software.amazon.awssdk.core.SdkSystemSetting;
+import software.amazon.awssdk.core.exception.AbortedException;
+import software.amazon.awssdk.core.exception.ApiCallAttemptTimeoutException;
+import software.amazon.awssdk.core.exception.ApiCallTimeoutException;
+
+/** Classifies S3 failures and writes their user-facing messages, all in one place. */
+final class S3FailureClassifier {
+
+  /** Error codes for expired temporary credentials, which AWS returns with status 400. */
+  private static final Set<String> TOKEN_CODES =
+      Set.of("ExpiredToken", "InvalidToken", "TokenRefreshRequired");
+
+  /** Settings that each name a credential provider. */
+  private static final List<SdkSystemSetting> CREDENTIAL_SOURCES =
+      List.of(
+          SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_FULL_URI,
+          SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI,
+          SdkSystemSetting.AWS_WEB_IDENTITY_TOKEN_FILE);
+
+  /**
+   * Error codes with which Alibaba OSS, Tencent COS, Huawei OBS and Volcengine TOS reject
+   * path-style addressing.
+   */
+  private static final Set<String> VIRTUAL_HOST_CODES =
+      Set.of(
+          "SecondLevelDomainForbidden",
+          "PathStyleDomainForbidden",
+          "VirtualHostDomainRequired",
+          "InvalidPathAccess");
+
+  private final S3ClientProvider clients;
+  private final S3Limits limits;
+
+  S3FailureClassifier(S3ClientProvider clients, S3Limits limits) {
+    this.clients = clients;
+    this.limits = limits;
+  }
+
+  /**
+   * Converts an attempt's failure to an {@link ObjectStoreException}.
+   *
+   * @param operation describes the operation, such as {@code reading 'key'}
+   * @param cause the exception that the attempt threw
+   */
+  ObjectStoreException classify(String operation, Throwable cause) {
+    if (cause instanceof ObjectStoreException already) {
+      return already;
+    }
+    DamagedBodyException damage = find(cause, DamagedBodyException.class);
+    if (damage != null) {
+      return new ObjectStoreException(
+          Kind.CORRUPT,
+          "%s from bucket '%s' at %s failed, %s: the object is damaged, or was corrupted in transit"
+              .formatted(operation, location().bucket(), describeEndpoint(), damage.getMessage()),
+          cause);
+    }
+    AwsServiceException response = find(cause, AwsServiceException.class);
+    return response != null
+        ? fromErrorResponse(operation, response)
+        : fromClientError(operation, cause);
+  }
+
+  /**
+   * Whether the store seems not to support DeleteObjects as the SDK sends it. Deleting individually
+   * confirms this.
+   */
+  static boolean rejectsBatchDelete(AwsServiceException response) {
+    int status = response.statusCode();
+    return !isOverload(status, code(response)) && Set.of(400, 405, 411, 501).contains(status);
+  }
+
+  /**
+   * Whether an attempt ended without a response, because the call or the wait for a connection
+   * timed out.
+   */
+  static boolean isCallTimeout(ObjectStoreException failure) {
+    return find(failure, ApiCallTimeoutException.class) != null
+        || find(failure, TimeoutException.class) != null;
+  }
+
+  /** Whether the failure is an error response from the store rather than a client-side error. */
+  static boolean isErrorResponse(ObjectStoreException failure) {
+    return find(failure, AwsServiceException.class) != null;
+  }
+
+  /** Whether the store rejects path-style addressing. */
+  static boolean requiresVirtualHost(ObjectStoreException failure) {
+    AwsServiceException response = find(failure, AwsServiceException.class);
+    return response != null && VIRTUAL_HOST_CODES.contains(code(response));
+  }
+
+  /** Whether a body arrived completely but was wrong. */
+  static boolean isCompleteDamage(ObjectStoreException failure) {
+    DamagedBodyException damage = find(failure, DamagedBodyException.class);
+    return damage != null && damage.complete();
+  }
+
+  private ObjectStoreException fromErrorResponse(String operation, AwsServiceException response) {
+    String code = code(response);
+    int status = response.statusCode();
+    if (code.equals("NoSuchBucket")) {
+      return new ObjectStoreException(
+          Kind.NO_SUCH_BUCKET,
+          "bucket '%s' does not exist at %s: create it, or name another with --bucket"
+              .formatted(location().bucket(), describeEndpoint()),
+          response);
+    }
+    if (code.equals("RequestTimeTooSkewed")) {
+      return new ObjectStoreException(
+          Kind.ACCESS_DENIED,
+          "access to bucket '%s' denied (RequestTimeTooSkewed): set the clock of this machine"
+              .formatted(location().bucket()),
+          response);
+    }
+    if (VIRTUAL_HOST_CODES.contains(code)) {
+      return new ObjectStoreException(
+          Kind.REJECTED,
+          "%s requires virtual-hosted addressing (%s): use --addressing-style virtual"
+              .formatted(describeEndpoint(), code),
+          response);
+    }
+    if (status == 407) {
+      return new ObjectStoreException(
+          Kind.REJECTED,
+          "%s: the proxy requires authentication: set http_proxy=http://USER:PASSWORD@HOST:PORT"
+              .formatted(describeEndpoint()),
+          response);
+    }
+    if (status == 401 || status == 403 || TOKEN_CODES.contains(code)) {
+      return denied(code, response);
+    }
+    if (isOverload(status, code) || response.isThrottlingException()) {
+      return new ObjectStoreException(
+          Kind.OVERLOADED,
+          "%s failed: %s returned %s; it is overloaded or broken, try again later"
+              .formatted(operation, describeEndpoint(), name(code, status)),
+          response);
+    }
+    if (code.equals("NoSuchKey")) {
+      return new ObjectStoreException(
+          Kind.NOT_FOUND,
+          "%s failed: no such object in bucket '%s'".formatted(operation, location().bucket()),
+          response);
+    }
+    if (status / 100 == 3 || code.equals("AuthorizationHeaderMalformed")) {
+      return new ObjectStoreException(
+          Kind.REJECTED,
+          "bucket '%s' is not in region %s (%s): check --region and --endpoint"
+              .formatted(location().bucket(), location().region(), name(code, status)),
+          response);
+    }
+    return new ObjectStoreException(
+        Kind.REJECTED,
+        "%s was rejected by %s (%s%s): check that --endpoint is an S3 service and that --bucket is correct"
+            .formatted(operation, describeEndpoint(), name(code, status), serverMessage(response)),
+        response);
+  }
+
+  private ObjectStoreException fromClientError(String operation, Throwable cause) {
+    if (find(cause, AbortedException.class) != null
+        || find(cause, InterruptedException.class) != null
+        || find(cause, ClosedByInterruptException.class) != null) {
+      return ObjectStoreException.interrupted(operation, cause);
+    }
+    SSLException tls = find(cause, SSLException.class);
+    if (tls != null) {
+      return new ObjectStoreException(
+          Kind.UNREACHABLE,
+          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate"
+              .formatted(describeEndpoint(), tls.getMessage()),
+          cause);
+    }
+    if (find(cause, UnknownHostException.class) != null) {
+      return unreachable("its host name is unknown", cause);
+    }
+    if (find(cause, ConnectException.class) != null
+        || find(cause, ConnectTimeoutException.class) != null
+        || find(cause, NoRouteToHostException.class) != null) {
+      return unreachable("no connection", cause);
+    }
+    if (timedOut(cause)) {
+      return new ObjectStoreException(
+          Kind.OVERLOADED,
+          "%s failed: %s did not respond within %s s; it or the network is overloaded, try again later"
+              .formatted(operation, describeEndpoint(), limits.totalTimeout().toMillis() / 1000.0),
+          cause);
+    }
+    IOException broken = find(cause, IOException.class);
+    if (broken != null) {
+      return unreachable(
+          "the connection keeps breaking; last error: " + firstSentence(broken.getMessage()),
+          cause);
+    }
+    String message = String.valueOf(cause.getMessage());
+    if (message.contains("Unable to load credentials")) {
+      for (SdkSystemSetting source : CREDENTIAL_SOURCES) {
+        // during boot, the provider may start after this process
+        if (source.getStringValue().isPresent()) {
+          return new ObjectStoreException(
+              Kind.UNREACHABLE,
+              "no credentials from %s=%s: check that the credential provider is running"
+                  .formatted(source.name(), source.getStringValue().get()),
+              cause);
+        }
+      }
+      return denied("no credentials found", cause);
+    }
+    return new ObjectStoreException(
+        Kind.REJECTED, "%s failed: %s".formatted(operation, firstSentence(message)), cause);
+  }
+
+  private S3Location location() {
+    return clients.current().location();
+  }
+
+  /** Describes the endpoint and the proxy, if any. */
+  private String describeEndpoint() {
+    return location().display() + through(" through ");
+  }
+
+  private String through(String word) {
+    HttpProxy proxy = clients.current().proxy();
+    return proxy == null ? "" : word + "the proxy " + proxy;
+  }
+
+  private ObjectStoreException denied(String reason, Throwable cause) {
+    return new ObjectStoreException(
+        Kind.ACCESS_DENIED,
+        "access to bucket '%s' denied (%s): check --access-key/--secret-key or the AWS credential chain"
+            .formatted(
+                location().bucket(), (reason.isEmpty() ? "HTTP 403" : reason) + through(" by ")),
+        cause);
+  }
+
+  private ObjectStoreException unreachable(String why, Throwable cause) {
+    return new ObjectStoreException(
+        Kind.UNREACHABLE,
+        "no S3 endpoint responds at %s (%s): check --endpoint%s"
+            .formatted(
+                describeEndpoint(), why, through("").isEmpty() ? "" : ", http_proxy and no_proxy"),
+        cause);
+  }
+
+  private static boolean timedOut(Throwable cause) {
+    return find(cause, ApiCallTimeoutException.class) != null
+        || find(cause, ApiCallAttemptTimeoutException.class) != null
+        || find(cause, SocketTimeoutException.class) != null
+        || find(cause, TimeoutException.class) != null;
+  }
+
+  /** SDK messages can be whole paragraphs. */
+  private static String firstSentence(@Nullable String message) {
+    String text = String.valueOf(message).strip();
+    int end = text.indexOf(". ");
+    return (end < 0 ? text : text.substring(0, end)).lines().findFirst().orElse("");
+  }
+
+  private static String code(AwsServiceException response) {
+    String code =
+        response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorCode();
+    return code == null ? "" : code;
+  }
+
+  /** Returns the store's own error message, which may name what the request lacks. */
+  private static String serverMessage(AwsServiceException response) {
+    String message =
+        response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorMessage();
+    return message == null || message.isBlank() ? "" : ": " + firstSentence(message);
+  }
+
+  private static String name(String code, int status) {
+    return code.isEmpty() ? "HTTP " + status : code;
+  }
+
+  private static boolean isOverload(int status, String code) {
+    return (status >= 500 && status != 501)
+        || status == 429
+        || status == 408
+        || code.equals("RequestTimeout");
+  }
+
+  private static <T extends Throwable> @Nullable T find(Throwable failure, Class<T> type) {
+    for (Throwable t = failure; t != null; t = t.getCause()) {
+      if (type.isInstance(t)) {
+        return type.cast(t);
+      }
+    }
+    return null;
+  }
+}

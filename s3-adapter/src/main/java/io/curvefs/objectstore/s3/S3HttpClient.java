@@ -1,0 +1,290 @@
+package io.curvefs.objectstore.s3;
+
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeParseException;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.StringJoiner;
+import java.util.TreeMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+import org.apache.hc.core5.http.HttpStatus;
+import org.jspecify.annotations.Nullable;
+import software.amazon.awssdk.auth.credentials.AwsCredentials;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
+
+/**
+ * Writes, reads and lists the objects of one bucket, each with one HTTP request, at a fraction of
+ * the CPU time of the SDK's pipeline. Throws the same exceptions as the SDK: {@link
+ * AwsServiceException} for error responses. Thread-safe.
+ */
+final class S3HttpClient {
+  private static final String USER_AGENT = "curvefs";
+
+  /** Enough for 1,000 objects with keys of maximum length. */
+  private static final int LISTING_BYTES_MAX = 16 << 20;
+
+  /** Clock skew above which the signing time is corrected. Services allow 5 or 15 minutes. */
+  private static final Duration CLOCK_SKEW_MAX = Duration.ofMinutes(4);
+
+  /**
+   * A smaller body fits into the socket buffers, so waiting for 100 Continue would save nothing.
+   */
+  private static final long EXPECT_BYTES_MIN = (1 << 20) + 1;
+
+  private final BucketUrl bucket;
+  private final HttpConnectionPool connections;
+  private final Supplier<AwsCredentials> credentials;
+  private final SigV4Signer signer;
+  private final ObjectStoreMetrics metrics;
+  private final Semaphore reads;
+  private final StragglerDetector stragglers = new StragglerDetector(System::nanoTime);
+
+  /** Whether the last PUT succeeded; if so, the next one does not wait for 100 Continue. */
+  private volatile boolean acceptsPuts;
+
+  /** Whether the store has answered 417 Expectation Failed. */
+  private volatile boolean rejectsExpect;
+
+  /**
+   * How far the store's clock is ahead of ours, measured when it rejects a request because of clock
+   * skew.
+   */
+  private volatile Duration clockAhead = Duration.ZERO;
+
+  /**
+   * Creates a client for one bucket.
+   *
+   * @param readsMax the maximum number of concurrent reads; further reads wait
+   * @param credentials queried for each request
+   */
+  S3HttpClient(
+      BucketUrl bucket,
+      String region,
+      HttpConnectionPool connections,
+      int readsMax,
+      Supplier<AwsCredentials> credentials,
+      ObjectStoreMetrics metrics) {
+    this.bucket = bucket;
+    this.connections = connections;
+    this.credentials = credentials;
+    this.signer = new SigV4Signer(region);
+    this.metrics = metrics;
+    this.reads = new Semaphore(readsMax, true);
+  }
+
+  /**
+   * A request to the store, which is signed when it is sent.
+   *
+   * @param readBytes the number of object bytes requested; 0 for other requests
+   * @param reissued whether it replaces a straggler
+   */
+  private record Request(
+      Verb verb,
+      String path,
+      String query,
+      SortedMap<String, String> headers,
+      List<ByteBuffer> body,
+      int readBytes,
+      boolean reissued) {
+
+    Request(Verb verb, String path, String query, List<ByteBuffer> body) {
+      this(verb, path, query, new TreeMap<>(), body, 0, false);
+    }
+
+    String method() {
+      return verb == Verb.PUT ? "PUT" : "GET";
+    }
+  }
+
+  /** Consumes the body of a response. */
+  private interface ResponseHandler<T> {
+    T handle(S3HttpResponse response) throws IOException;
+  }
+
+  /**
+   * Writes an object.
+   *
+   * @param body buffers whose positions are not changed
+   */
+  void put(String key, List<ByteBuffer> body, Duration timeLeft) throws IOException {
+    long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
+    Request request = new Request(Verb.PUT, bucket.pathOf(key), "", body);
+    request.headers.put("content-length", Long.toString(length));
+    request.headers.put("content-type", "application/octet-stream");
+    request.headers.put(BodyChecksum.HEADER, BodyChecksum.of(body));
+    boolean expect = length >= EXPECT_BYTES_MIN && !acceptsPuts && !rejectsExpect;
+    boolean accepted = false;
+    try {
+      send(request, length, expect, timeLeft, response -> response.readRemaining(1));
+      accepted = true;
+    } catch (AwsServiceException e) {
+      if (!expect || e.statusCode() != HttpStatus.SC_EXPECTATION_FAILED) {
+        throw e;
+      }
+      rejectsExpect = true;
+      put(key, body, timeLeft);
+    } finally {
+      acceptsPuts = accepted;
+    }
+  }
+
+  /** Reads an object or a part of it. A straggler is re-issued once, on a new connection. */
+  void get(String key, BodyReader reader, Duration timeLeft) throws IOException {
+    long deadline = System.nanoTime() + timeLeft.toNanos();
+    try {
+      if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
+        throw new IOException(
+            "timed out waiting for other reads to finish", new TimeoutException());
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new IOException(e);
+    }
+    try {
+      sendGet(key, reader, false, timeLeft);
+    } catch (StragglerDetector.AbortedException e) {
+      metrics.countReissuedGet();
+      sendGet(key, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
+    } finally {
+      reads.release();
+    }
+  }
+
+  private void sendGet(String key, BodyReader reader, boolean reissued, Duration timeLeft)
+      throws IOException {
+    Request request =
+        new Request(
+            Verb.GET,
+            bucket.pathOf(key),
+            "",
+            new TreeMap<>(),
+            List.of(),
+            reader.length(),
+            reissued);
+    if (!reader.whole()) {
+      request.headers.put("range", reader.range());
+    }
+    send(request, 0, false, timeLeft, reader::read);
+  }
+
+  /** Aborts overdue GETs. Must be called frequently. */
+  void abortStragglers() {
+    stragglers.abortOverdue();
+  }
+
+  /**
+   * Lists objects in key order.
+   *
+   * @param query the ListObjectsV2 parameters, by name
+   */
+  ListObjectsResult list(SortedMap<String, String> query, Duration timeLeft) throws IOException {
+    StringJoiner text = new StringJoiner("&");
+    query.forEach((name, value) -> text.add(name + "=" + BucketUrl.encoded(value, false)));
+    Request request = new Request(Verb.LIST, bucket.pathOfBucket(), text.toString(), List.of());
+    return new ListObjectsResult(
+        send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX)));
+  }
+
+  private <T> T send(
+      Request request, long length, boolean expect, Duration timeLeft, ResponseHandler<T> handler)
+      throws IOException {
+    request.headers.put("host", bucket.authority());
+    signer.sign(
+        credentials.get(),
+        Instant.now().plus(clockAhead),
+        request.method(),
+        request.path,
+        request.query,
+        request.headers,
+        request.verb == Verb.PUT ? SigV4Signer.UNSIGNED : SigV4Signer.EMPTY);
+    request.headers.put("user-agent", USER_AGENT);
+    request.headers.putAll(connections.proxyHeaders());
+    if (expect) {
+      request.headers.put(HttpConnection.EXPECT, "100-continue");
+    }
+    metrics.request(request.verb);
+    metrics.sent(length);
+    long begun = System.nanoTime();
+    try {
+      String query = request.query.isEmpty() ? "" : "?" + request.query;
+      return exchange(request, connections.target(request.path + query), timeLeft, handler);
+    } finally {
+      metrics.ended(request.verb, System.nanoTime() - begun);
+    }
+  }
+
+  private <T> T exchange(
+      Request request, String target, Duration timeLeft, ResponseHandler<T> handler)
+      throws IOException {
+    HttpConnection connection =
+        request.reissued ? connections.acquireNew(timeLeft) : connections.acquire(timeLeft);
+    BlockingTcpConnection wire = connection.wire();
+    StragglerDetector.InFlightGet get =
+        request.verb != Verb.GET
+            ? null
+            : stragglers.began(
+                request.readBytes,
+                !request.reissued,
+                () -> wire.abort(new StragglerDetector.AbortedException()));
+    boolean success = false;
+    boolean reusable = false;
+    try {
+      S3HttpResponse response =
+          connection.send(request.method(), target, request.headers, request.body);
+      if (response.status() / 100 == 2) {
+        T result = handler.handle(response);
+        reusable = connection.isReusableAfter(response);
+        success = true;
+        return result;
+      }
+      if (response.status() >= HttpStatus.SC_SERVER_ERROR) {
+        connections.failed(wire);
+      }
+      if (response.status() == HttpStatus.SC_FORBIDDEN) {
+        correctClockSkew(response.header("date"));
+      }
+      AwsServiceException error = ErrorResponseParser.of(response);
+      reusable = connection.isReusableAfter(response);
+      throw error;
+    } catch (IOException e) {
+      IOException cause = wire.cause(e);
+      if (!(cause instanceof StragglerDetector.AbortedException)) {
+        connections.failed(wire);
+      }
+      throw cause;
+    } finally {
+      if (get != null) {
+        stragglers.ended(get, success);
+      }
+      connections.release(connection, reusable);
+    }
+  }
+
+  /**
+   * Adjusts the clock offset from a Date header, because a store rejects requests whose signing
+   * time is too far from its own.
+   */
+  private void correctClockSkew(@Nullable String date) {
+    if (date == null) {
+      return;
+    }
+    try {
+      Instant theirs = Instant.from(DateTimeFormatter.RFC_1123_DATE_TIME.parse(date));
+      Instant ours = Instant.now();
+      if (Duration.between(ours.plus(clockAhead), theirs).abs().compareTo(CLOCK_SKEW_MAX) > 0) {
+        clockAhead = Duration.between(ours, theirs);
+      }
+    } catch (DateTimeParseException e) {
+      // The Date header is malformed; keep the current offset.
+    }
+  }
+}

@@ -1,0 +1,217 @@
+package io.curvefs.objectstore.s3;
+
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.S3Location;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** One bucket of an S3 service. Thread-safe. */
+public final class S3ObjectStore implements ObjectStore {
+
+  private static final int LIST_KEYS_MAX = 1000;
+
+  /**
+   * Limits consecutive empty pages. Some stores return an empty page for each run of deleted keys
+   * that they scan.
+   */
+  private static final int EMPTY_PAGES_MAX = 1000;
+
+  /** Number of connection checks per stall timeout. */
+  private static final int CHECKS_PER_STALL = 8;
+
+  /**
+   * How long close waits for threads. All connections are closed by then; a remaining thread can
+   * only be in a DNS lookup and accesses no buffer.
+   */
+  private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(2);
+
+  private static final int CHECK_MILLIS_MIN = 10;
+
+  /** Short enough to find a straggler soon after it is overdue. */
+  private static final int CHECK_MILLIS_MAX = 200;
+
+  private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
+  private final S3Limits limits;
+  private final ExecutorService threads = Executors.newCachedThreadPool(task -> named(task, "s3"));
+  private final ScheduledExecutorService timer =
+      Executors.newSingleThreadScheduledExecutor(task -> named(task, "s3-timer"));
+  private final S3ClientProvider clients;
+  private final S3CallExecutor calls;
+  private final BatchDeleter batchDelete;
+
+  private S3ObjectStore(Supplier<S3Location> locationSupplier, S3Limits limits) {
+    this.limits = limits;
+    this.clients = new S3ClientProvider(locationSupplier, limits, metrics);
+    S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
+    this.calls =
+        new S3CallExecutor(
+            new S3FailureClassifier(clients, limits), limits, metrics, watch, threads, timer);
+    this.batchDelete = new BatchDeleter(clients, calls);
+    timer.scheduleWithFixedDelay(watch::check, 1, 1, TimeUnit.SECONDS);
+    long millis =
+        Math.max(
+            CHECK_MILLIS_MIN,
+            Math.min(CHECK_MILLIS_MAX, limits.stallTimeout().toMillis() / CHECKS_PER_STALL));
+    timer.scheduleWithFixedDelay(clients::checkTimeouts, millis, millis, TimeUnit.MILLISECONDS);
+  }
+
+  private static Thread named(Runnable task, String name) {
+    Thread thread = new Thread(task, name);
+    thread.setDaemon(true);
+    return thread;
+  }
+
+  /**
+   * Opens a bucket without any network access; use {@link io.curvefs.objectstore.BucketProbe} to
+   * verify it.
+   */
+  public static S3ObjectStore open(S3Location location, S3Limits limits) {
+    return open(() -> location, limits);
+  }
+
+  /**
+   * Opens a bucket whose location may change while it is in use. Each attempt uses the current
+   * location.
+   *
+   * @param locationSupplier supplies the location; queried several times per request
+   */
+  public static S3ObjectStore open(Supplier<S3Location> locationSupplier, S3Limits limits) {
+    return new S3ObjectStore(locationSupplier, limits);
+  }
+
+  /**
+   * Probes the store with a small request. The result is the failure, or null if the store
+   * responds.
+   */
+  private CompletableFuture<@Nullable ObjectStoreException> probeAsync() {
+    try {
+      return CompletableFuture.supplyAsync(this::probe, threads);
+    } catch (OutOfMemoryError e) { // the host's thread limit is reached
+      IOException why = new IOException("no thread could be started", e);
+      return CompletableFuture.completedFuture(
+          new S3FailureClassifier(clients, limits).classify("a listing", why));
+    }
+  }
+
+  private @Nullable ObjectStoreException probe() {
+    try {
+      clients.current().objects().list(listQuery("", 1), S3OutageMonitor.PROBE_TIMEOUT);
+      return null;
+    } catch (IOException | RuntimeException e) { // for example, no credentials or a closed store
+      // so that the message shows the probe's timeout
+      return new S3FailureClassifier(
+              clients, limits.withTotalTimeout(S3OutageMonitor.PROBE_TIMEOUT))
+          .classify("a listing", e);
+    }
+  }
+
+  @Override
+  public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+    List<ByteBuffer> content = List.copyOf(body);
+    return calls.start(
+        "writing '" + key + "'",
+        content.stream().mapToLong(ByteBuffer::remaining).sum(),
+        timeLeft -> {
+          clients.current().objects().put(key, content, timeLeft);
+          return key;
+        });
+  }
+
+  @Override
+  public long uploadWindowBytes() {
+    return calls.uploadWindowBytes();
+  }
+
+  @Override
+  public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    Objects.checkFromIndexSize(offset, length, objectLength);
+    long room = into.stream().mapToLong(ByteBuffer::remaining).sum();
+    if (length < 1 || room != length) {
+      throw new IllegalArgumentException("buffers of " + room + " bytes for a range of " + length);
+    }
+    BodyReader reader = new BodyReader(objectLength, offset, length, into, metrics);
+    calls.read(
+        "reading '" + key + "'",
+        timeLeft -> {
+          clients.current().objects().get(key, reader, timeLeft);
+          return key;
+        });
+  }
+
+  @Override
+  public void delete(Collection<String> keys) throws ObjectStoreException {
+    batchDelete.delete(keys);
+  }
+
+  @Override
+  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+      throws ObjectStoreException {
+    if (limit < 1 || limit > LIST_KEYS_MAX) {
+      throw new IllegalArgumentException(
+          "a page of " + limit + " objects; 1 to " + LIST_KEYS_MAX + " are possible");
+    }
+    SortedMap<String, String> query = listQuery(prefix, limit);
+    if (startAfter != null) {
+      query.put("start-after", startAfter);
+    }
+    String doing = "listing '" + prefix + "'";
+    for (int i = 0; i < EMPTY_PAGES_MAX; i++) {
+      ListObjectsResult page =
+          calls.run(doing, timeLeft -> clients.current().objects().list(query, timeLeft));
+      if (!page.more() || !page.objects().isEmpty()) {
+        return new ObjectListPage(page.objects(), page.more());
+      }
+      if (page.next() == null) {
+        break;
+      }
+      query.put("continuation-token", page.next());
+    }
+    throw new ObjectStoreException(
+        ObjectStoreException.Kind.REJECTED,
+        doing + " failed: the store reports more results but sends only empty pages");
+  }
+
+  private static SortedMap<String, String> listQuery(String prefix, int limit) {
+    SortedMap<String, String> query = new TreeMap<>();
+    query.put("list-type", "2");
+    query.put("max-keys", Integer.toString(limit));
+    query.put("prefix", prefix);
+    return query;
+  }
+
+  @Override
+  public ObjectStoreMetrics metrics() {
+    return metrics;
+  }
+
+  @Override
+  public void close() {
+    calls.close();
+    timer.shutdownNow();
+    clients.close();
+    threads.shutdown();
+    try {
+      threads.awaitTermination(SHUTDOWN_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    calls.failPendingPuts();
+  }
+}

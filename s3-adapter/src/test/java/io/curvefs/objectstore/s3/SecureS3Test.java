@@ -1,0 +1,179 @@
+package io.curvefs.objectstore.s3;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowableOfType;
+
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.embedded.EmbeddedS3Options;
+import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.KeyStore;
+import java.time.Duration;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicInteger;
+import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Objects over https, with a certificate for {@code localhost} alone. */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+class SecureS3Test {
+  private static final char[] PASSWORD = "changeit".toCharArray();
+  private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "secret");
+
+  private final ExecutorService threads = Executors.newCachedThreadPool();
+  private final AtomicInteger connections = new AtomicInteger();
+  private SSLContext before;
+  private EmbeddedS3Server server;
+  private ServerSocket front;
+
+  @BeforeAll
+  void start(@TempDir Path directory) throws Exception {
+    server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
+    SSLContext context = context(keys(directory.resolve("keys")));
+    before = SSLContext.getDefault();
+    SSLContext.setDefault(context);
+    front =
+        context
+            .getServerSocketFactory()
+            .createServerSocket(0, 50, InetAddress.getLoopbackAddress());
+    threads.execute(this::accept);
+  }
+
+  @AfterAll
+  void stop() throws IOException {
+    SSLContext.setDefault(before);
+    front.close();
+    server.close();
+    threads.shutdownNow();
+  }
+
+  private static KeyStore keys(Path file) throws Exception {
+    Process keytool =
+        new ProcessBuilder(
+                Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
+                "-genkeypair",
+                "-alias",
+                "s3",
+                "-keyalg",
+                "EC",
+                "-dname",
+                "CN=localhost",
+                "-ext",
+                "SAN=dns:localhost",
+                "-storetype",
+                "PKCS12",
+                "-keystore",
+                file.toString(),
+                "-storepass",
+                new String(PASSWORD))
+            .inheritIO()
+            .start();
+    assertThat(keytool.waitFor()).isZero();
+    KeyStore keys = KeyStore.getInstance("PKCS12");
+    try (InputStream in = Files.newInputStream(file)) {
+      keys.load(in, PASSWORD);
+    }
+    return keys;
+  }
+
+  /** One that has these keys, and trusts them. */
+  private static SSLContext context(KeyStore keys) throws Exception {
+    KeyManagerFactory own = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+    own.init(keys, PASSWORD);
+    KeyStore certificates = KeyStore.getInstance("PKCS12");
+    certificates.load(null, null);
+    certificates.setCertificateEntry("s3", keys.getCertificate("s3"));
+    TrustManagerFactory trusted =
+        TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+    trusted.init(certificates);
+    SSLContext context = SSLContext.getInstance("TLS");
+    context.init(own.getKeyManagers(), trusted.getTrustManagers(), null);
+    return context;
+  }
+
+  private void accept() {
+    while (!front.isClosed()) {
+      try {
+        Socket client = front.accept();
+        connections.incrementAndGet();
+        URI behind = URI.create(server.endpoint());
+        Socket plain = new Socket(behind.getHost(), behind.getPort());
+        threads.execute(() -> pump(client, plain));
+        threads.execute(() -> pump(plain, client));
+      } catch (IOException e) {
+        return;
+      }
+    }
+  }
+
+  private static void pump(Socket from, Socket to) {
+    try (from;
+        to) {
+      InputStream in = from.getInputStream();
+      OutputStream out = to.getOutputStream();
+      in.transferTo(out);
+    } catch (IOException e) {
+      // The other direction has ended.
+    }
+  }
+
+  private S3ObjectStore open(String host) {
+    return S3ObjectStore.open(
+        new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS),
+        S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)));
+  }
+
+  @Test
+  void objects_of_any_size_go_and_come_on_one_connection() throws Exception {
+    int first = connections.get();
+    try (S3ObjectStore store = open("localhost")) {
+      for (int length : new int[] {1, 65_536, 112 << 10, 4 << 20}) {
+        byte[] content = new byte[length];
+        new Random(length).nextBytes(content);
+        ByteBuffer direct = ByteBuffer.allocateDirect(length).put(content).flip();
+        store.putAndWait("k" + length, List.of(direct));
+        ByteBuffer whole = ByteBuffer.allocateDirect(length);
+        store.get("k" + length, length, 0, length, List.of(whole));
+        assertThat(whole).isEqualTo(direct);
+        ByteBuffer part = ByteBuffer.allocate(length - length / 3);
+        store.get("k" + length, length, length / 3, part.capacity(), List.of(part));
+        assertThat(part).isEqualTo(direct.slice(length / 3, part.capacity()));
+      }
+      assertThat(store.metrics().snapshot().retries()).isZero();
+    }
+    assertThat(connections.get() - first).isEqualTo(1);
+  }
+
+  @Test
+  void a_certificate_for_another_host_is_refused() {
+    try (S3ObjectStore store = open("127.0.0.1")) {
+      ObjectStoreException failure =
+          catchThrowableOfType(
+              ObjectStoreException.class,
+              () -> store.get("k", 1, 0, 1, List.of(ByteBuffer.allocate(1))));
+      assertThat(failure.kind()).isEqualTo(Kind.UNREACHABLE);
+      assertThat(failure).hasMessageContaining("no secure connection");
+    }
+  }
+}
