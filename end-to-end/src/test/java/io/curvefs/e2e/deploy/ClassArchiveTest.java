@@ -24,7 +24,7 @@ class ClassArchiveTest {
             .filter(line -> line.contains(" source: "))
             .toList();
     assertThat(loaded).hasSizeGreaterThan(1000);
-    // Below that, bin/class-list has to make the list of classes anew.
+    // Below that, libexec/class-list has to make the list of classes anew.
     assertThat(loaded.stream().filter(line -> line.contains("shared objects file")).count())
         .as("of %d classes", loaded.size())
         .isGreaterThan(loaded.size() * 8 / 10);

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The command line of the JVM that commands become. */
 class JavaFlagsTest {
   private static final String RULES =
-      "-XX:CompilerDirectivesFile=" + Checkout.HOME.resolve("bin/compiler.json");
+      "-XX:CompilerDirectivesFile=" + Checkout.HOME.resolve("libexec/compiler.json");
 
   private static List<String> flags(String ofUser, Object... command) {
     Object[] all = new Object[command.length + 3];
@@ -87,7 +87,7 @@ class JavaFlagsTest {
     String script =
         ". \"$0\"; nproc() { echo ${OMP_NUM_THREADS:-128}; }; OMP_NUM_THREADS=1;"
             + " echo $(usable_cores \"$1\") $(usable_memory_mib \"$1\")";
-    return Shell.run("bash", "-euc", script, Checkout.HOME.resolve("bin/java-env.sh"), root)
+    return Shell.run("bash", "-euc", script, Checkout.HOME.resolve("libexec/java-env.sh"), root)
         .ok()
         .out()
         .strip();

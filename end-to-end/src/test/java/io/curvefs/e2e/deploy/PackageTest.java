@@ -17,9 +17,10 @@ class PackageTest {
   /** Enters a directory with the scripts of a package, whose archive has next to no classes. */
   private static final String UNPACKED =
       """
-      mkdir -p 'a b/bin' && cd 'a b'
-      cp "$checkout"/bin/{curvefs,mount.curvefs,*.sh,*.json} "$checkout"/packaging/bin/* bin
-      echo java/lang/Object | gzip > bin/classes.gz
+      mkdir -p 'a b'/{bin,libexec} && cd 'a b'
+      cp "$checkout"/bin/{curvefs,mount.curvefs} "$checkout"/packaging/bin/* bin
+      cp "$checkout"/libexec/{*.sh,*.json} libexec
+      echo java/lang/Object | gzip > libexec/classes.gz
       jars=$CURVEFS_LIB
       unset CURVEFS_LIB
       """;

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Defines all mount options. The parser, {@code --help}, {@code bin/mount-options.sh} and
+ * Defines all mount options. The parser, {@code --help}, {@code libexec/mount-options.sh} and
  * docs/reference/mount-options.md are derived from these definitions.
  */
 final class MountOptionCatalog {

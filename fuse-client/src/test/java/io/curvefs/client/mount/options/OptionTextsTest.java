@@ -32,7 +32,7 @@ class OptionTextsTest {
 
   @Test
   void mount_curvefs_knows_the_defaults_and_flags_of_the_list() throws IOException {
-    assertIsIn("bin", "mount-options.sh", script());
+    assertIsIn("libexec", "mount-options.sh", script());
     Pattern named = Pattern.compile("\\b([a-z_]+)=\\*");
     String wrapper = Files.readString(CHECKOUT.resolve("bin/mount.curvefs"));
     assertThat(named.matcher(wrapper).results().map(found -> found.group(1)))

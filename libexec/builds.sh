@@ -22,7 +22,7 @@ archive_classes() {
   local java archive
   java=$(find_java) || return 0
   archive=$(class_archive "$java" "$PWD/$build")
-  gunzip -c bin/classes.gz > "$build/classes/list"
+  gunzip -c libexec/classes.gz > "$build/classes/list"
   "$java" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive" \
     -XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED \
     -cp "$PWD/$build/*" > "$build/classes/log" 2>&1 \

@@ -168,7 +168,7 @@ choose_compiler() {
   (($1 < 8)) || return 0
   shift
   case ${CURVEFS_JAVA_FLAGS:-} in *TieredStopAtLevel=* | *TieredCompilation* | *CompilationMode=* | *-Xint*) return ;; esac
-  compiler=(-XX:+UnlockDiagnosticVMOptions -XX:CompilerDirectivesFile="$CURVEFS_HOME/bin/compiler.json"
+  compiler=(-XX:+UnlockDiagnosticVMOptions -XX:CompilerDirectivesFile="$CURVEFS_HOME/libexec/compiler.json"
     -XX:Tier4InvocationThreshold=400 -XX:Tier4MinInvocationThreshold=200 -XX:Tier4CompileThreshold=1000 "$@")
 }
 compiler=()
