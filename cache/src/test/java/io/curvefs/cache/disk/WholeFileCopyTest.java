@@ -1,5 +1,6 @@
 package io.curvefs.cache.disk;
 
+import org.junit.jupiter.api.Tag;
 import static java.nio.file.StandardOpenOption.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -396,6 +397,7 @@ class WholeFileCopyTest {
   }
 
   @Test
+  @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void what_another_mount_has_evicted_cannot_be_held_and_is_warmed_anew() throws Exception {
     DiskTier one = open("cache");
     DiskTier other = open("cache");
@@ -412,6 +414,7 @@ class WholeFileCopyTest {
   }
 
   @Test
+  @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void a_pinned_file_stays_whatever_another_mount_needs() throws Exception {
     DiskTier one = open("cache");
     warm(one, 1, PINNED);
@@ -427,6 +430,7 @@ class WholeFileCopyTest {
   }
 
   @Test
+  @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void blocks_that_were_pinned_make_a_pinned_file() throws Exception {
     DiskTier tier = open("cache");
     for (int i = 1; i < 3; i++) {
@@ -450,6 +454,7 @@ class WholeFileCopyTest {
   }
 
   @Test
+  @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void pinned_blocks_of_other_directories_make_a_pinned_file_too() throws Exception {
     DiskTier tier = open("a", "b", "c");
     for (BlockId id : blocks(1)) {
@@ -464,6 +469,7 @@ class WholeFileCopyTest {
   }
 
   @Test
+  @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void a_file_stays_pinned_while_a_part_is_missing_and_whoever_completes_it() throws Exception {
     DiskTier tier = open("cache");
     fixture.warm(tier, blocks(1).get(0), PINNED);
