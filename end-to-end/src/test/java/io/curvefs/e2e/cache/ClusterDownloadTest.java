@@ -41,10 +41,7 @@ class ClusterDownloadTest {
 
   @BeforeAll
   static void start() {
-    // Without the optimizing compiler, which tests turn off, verifying signed values is so slow
-    // that
-    // eight mounts on two cores time out.
-    cluster = new Cluster(1, List.of("--no-auth"));
+    cluster = new Cluster(1);
     cluster.s3().kill();
     cluster.startS3("--latency-millis", "30");
     memcached = Memcached.start("-m", "512");

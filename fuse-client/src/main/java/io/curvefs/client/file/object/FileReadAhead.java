@@ -83,6 +83,10 @@ final class FileReadAhead {
     }
   }
 
+  synchronized boolean holds(BlockId id) {
+    return held.containsKey(id);
+  }
+
   /** Whether this is the first wait for the block; concurrent requests all wait for the same. */
   synchronized boolean isNewStall(BlockId id) {
     boolean isNew = !id.equals(lastStall);

@@ -197,6 +197,10 @@ final class ObjectFileReader {
           readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);
           readSequential(read, id, within, part);
         } else {
+          // A tensor that is copied backwards starts with a jump into the read-ahead window.
+          if (readAhead.holds(id)) {
+            growWindowIfStalled(read, id);
+          }
           store.cache().readRange(id, within, part);
         }
       }
@@ -207,12 +211,18 @@ final class ObjectFileReader {
 
   private void readSequential(ReadContext read, BlockId id, int within, ByteBuffer dst)
       throws IOException {
-    if (read.advice.isLongRun() && !store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
+    if (read.advice.isLongRun()) {
+      growWindowIfStalled(read, id);
+    }
+    store.cache().readSequential(id, within, dst);
+  }
+
+  private void growWindowIfStalled(ReadContext read, BlockId id) {
+    if (!store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
       for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
         prefetch(read.stream, range, true);
       }
     }
-    store.cache().readSequential(id, within, dst);
   }
 
   private void readSmall(BlockId id, int within, ByteBuffer dst) throws IOException {
