@@ -14,7 +14,6 @@ import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -41,7 +40,6 @@ public final class BackupService implements AutoCloseable {
   /** A snapshot that is not read for this long is released. */
   private static final Duration IDLE_MAX = Duration.ofMinutes(2);
 
-  private static final int ROWS_PER_SCAN = 100;
   private static final int BYTES_PER_RESPONSE = 1 << 20;
   private static final byte[] ALL = new byte[0];
   private static final Logger log = LoggerFactory.getLogger(BackupService.class);
@@ -251,18 +249,15 @@ public final class BackupService implements AutoCloseable {
       BackupReply.Builder reply = BackupReply.newBuilder();
       byte[] after = from.length == 0 ? null : from;
       int bytes = 0;
-      while (bytes < BYTES_PER_RESPONSE && !reply.getLast()) {
-        List<Row> some = rows.scan(ALL, after, ROWS_PER_SCAN);
-        for (Row row : some) {
-          reply.addRows(
-              BackupRow.newBuilder()
-                  .setKey(ByteString.copyFrom(row.key()))
-                  .setValue(ByteString.copyFrom(row.value())));
-          bytes += row.key().length + row.value().length;
-          after = row.key();
-        }
-        reply.setLast(some.size() < ROWS_PER_SCAN);
+      // One scan, because each seek reads a block of every level and snapshots bypass the cache.
+      for (Row row : rows.scan(ALL, after, Integer.MAX_VALUE, BYTES_PER_RESPONSE)) {
+        reply.addRows(
+            BackupRow.newBuilder()
+                .setKey(ByteString.copyFrom(row.key()))
+                .setValue(ByteString.copyFrom(row.value())));
+        bytes += row.key().length + row.value().length;
       }
+      reply.setLast(bytes < BYTES_PER_RESPONSE);
       lastRequestAt = nanoTime.getAsLong();
       return reply.build();
     }

@@ -44,9 +44,10 @@ final class GarbageCollector {
   private record CursorKey(GroupId group, int fileSystem) {}
 
   /**
-   * The last scanned row, after which the next scan resumes when some objects could not be deleted.
+   * The row after which the next scan resumes. A scan from the start would step over the tombstone
+   * of every row collected so far, and retry first the objects that could not be deleted.
    */
-  private final Map<CursorKey, byte[]> resumeAfter = new HashMap<>();
+  private final Map<CursorKey, byte @Nullable []> resumeAfter = new HashMap<>();
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
     this.shared = shared;
@@ -73,28 +74,22 @@ final class GarbageCollector {
   boolean collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
     CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
+    byte[] after = resumeAfter.remove(cursorKey);
     List<Row> garbage =
-        group
-            .rows()
-            .scan(
-                RowKeys.garbage(fileSystem.getId()),
-                resumeAfter.remove(cursorKey),
-                GARBAGE_PER_ROUND);
-    boolean more = garbage.size() == GARBAGE_PER_ROUND;
+        group.rows().scan(RowKeys.garbage(fileSystem.getId()), after, GARBAGE_PER_ROUND);
     List<GarbageBatch> steps = new ArrayList<>();
     for (Row row : garbage) {
       if (!leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))) {
-        GarbageBatch step = step(group, row);
-        more |= !step.last;
-        steps.add(step);
+        steps.add(step(group, row));
       }
     }
     if (!excludeReferenced(fileSystem, steps)) {
       steps.removeIf(GarbageBatch::areShared);
-      more = garbage.size() == GARBAGE_PER_ROUND;
-      if (more) {
-        resumeAfter.put(cursorKey, garbage.get(garbage.size() - 1).key());
-      }
+    }
+    boolean unfinished = !steps.stream().allMatch(GarbageBatch::last);
+    boolean more = unfinished || garbage.size() == GARBAGE_PER_ROUND;
+    if (more) {
+      resumeAfter.put(cursorKey, unfinished ? after : garbage.get(garbage.size() - 1).key());
     }
     if (group.leadership() != leadership) {
       // the next leader's compactions may be about to use objects that appear to be garbage

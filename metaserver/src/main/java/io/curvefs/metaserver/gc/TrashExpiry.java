@@ -66,6 +66,9 @@ final class TrashExpiry {
   private final LongSupplier nanoTime;
   private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
 
+  /** The item after which expiry resumes, so that it does not step over its own tombstones. */
+  private final Map<CursorKey, TrashRows.TrashedInode> resumeAfter = new HashMap<>();
+
   /** The trusted offset of the wall clock from the monotonic clock. */
   private long trustedOffset;
 
@@ -76,6 +79,8 @@ final class TrashExpiry {
   private long observedOffset;
 
   private long seenSince;
+
+  private record CursorKey(GroupId group, int fileSystem) {}
 
   private record SearchKey(GroupId group, int fileSystem, String poolSet) {}
 
@@ -130,14 +135,20 @@ final class TrashExpiry {
   boolean expire(DataGroup group, LeaderState leadership, FileSystem fileSystem)
       throws StatusException {
     long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
+    CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
     List<TrashRows.TrashedInode> oldest =
-        new TrashRows(group.rows(), fileSystem.getId()).byAge(null, INODES_PER_STEP);
+        new TrashRows(group.rows(), fileSystem.getId())
+            .byAge(resumeAfter.remove(cursorKey), INODES_PER_STEP);
     EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(until);
     oldest.stream()
         .filter(aged -> aged.time() <= until)
         .forEach(aged -> add(empty, group, fileSystem, aged.inode()));
     propose(group, leadership, fileSystem, empty);
-    return empty.getInodesCount() == INODES_PER_STEP;
+    boolean more = empty.getInodesCount() == INODES_PER_STEP;
+    if (more) {
+      resumeAfter.put(cursorKey, oldest.get(oldest.size() - 1));
+    }
+    return more;
   }
 
   /**

@@ -48,6 +48,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   private final LogEntryApplier<O> replica;
   private final StateStore store;
   private final int flushEntries;
+  private final SnapshotThreshold snapshotThreshold;
   private final GroupMetrics metrics;
   private final Consumer<String> fatal;
 
@@ -101,6 +102,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       StateStore store,
       boolean hasOthers,
       int flushEntries,
+      SnapshotThreshold snapshotThreshold,
       GroupMetrics metrics,
       Consumer<String> fatal) {
     this.fatal = fatal;
@@ -109,6 +111,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     this.store = store;
     this.hasOthers = hasOthers;
     this.flushEntries = flushEntries;
+    this.snapshotThreshold = snapshotThreshold;
     this.metrics = metrics;
     this.applied = storedIndex(store);
     this.flushed = applied;
@@ -204,6 +207,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       while (entries.hasNext()) {
         long index = entries.getIndex();
         failing = proposal(entries.done());
+        snapshotThreshold.add(entries.getData().remaining());
         if (index > applied) {
           LogEntry entry = failing != null ? failing.entry() : parse(entries.getData());
           O outcome = replica.apply(entry, index, rows);
@@ -270,6 +274,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   public void onSnapshotSave(SnapshotWriter writer, Closure done) {
     try {
       save(store, writer);
+      snapshotThreshold.reset();
       done.run(Status.OK());
     } catch (IOException e) {
       log.error("group {}: cannot create a snapshot", group, e);

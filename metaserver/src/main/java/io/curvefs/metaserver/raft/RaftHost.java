@@ -213,9 +213,11 @@ public final class RaftHost implements AutoCloseable {
                         + rebuildAdvice(directory));
               }
             });
+    NodeOptions options = new AddressedRpcFactory.AddressedNodeOptions(addresses, guard);
+    SnapshotThreshold threshold = new SnapshotThreshold(options, settings.snapshotEntriesMin());
     GroupStateMachine<O> machine =
         new GroupStateMachine<>(
-            id, replica, store, hasOthers, settings.flushEntries(), metrics, fatal);
+            id, replica, store, hasOthers, settings.flushEntries(), threshold, metrics, fatal);
 
     RaftOptions raft = new RaftOptions();
     raft.setSync(true);
@@ -223,7 +225,6 @@ public final class RaftHost implements AutoCloseable {
     raft.setEnableLogEntryChecksum(true);
     raft.setMaxByteCountPerRpc(SNAPSHOT_PIECE_BYTES);
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
-    NodeOptions options = new AddressedRpcFactory.AddressedNodeOptions(addresses, guard);
     options.setRaftOptions(raft);
     options.setFsm(machine);
     options.setInitialConf(joining ? new Configuration() : configuration(members));
@@ -256,7 +257,6 @@ public final class RaftHost implements AutoCloseable {
     options.setSnapshotThrottle(copyRate);
     options.setElectionTimeoutMs(settings.electionMillis());
     options.setSnapshotIntervalSecs(settings.snapshotSeconds());
-    options.setSnapshotLogIndexMargin(settings.snapshotEntriesMin());
     options.setRpcInstallSnapshotTimeout(INSTALL_MILLIS_MAX);
     // JRaft connects on demand. Bolt would retry every second, forever, at the old address of a
     // server that has moved or left.

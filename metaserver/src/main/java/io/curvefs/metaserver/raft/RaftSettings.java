@@ -7,9 +7,9 @@ package io.curvefs.metaserver.raft;
  *     election
  * @param snapshotSeconds the interval between checks whether a snapshot is due
  * @param snapshotEntriesMin the minimum number of entries since the last snapshot before a new one
- *     is taken
+ *     is taken; fewer if they are large, see {@link SnapshotThreshold}
  * @param flushEntries the number of applied entries after which the rows are flushed to disk; a
- *     restart after a kill replays about this many
+ *     restart after a kill replays at most about this many
  */
 public record RaftSettings(
     int electionMillis, int snapshotSeconds, int snapshotEntriesMin, int flushEntries) {

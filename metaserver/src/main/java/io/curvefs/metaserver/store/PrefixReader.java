@@ -34,8 +34,8 @@ final class PrefixReader implements AutoCloseable {
     rows = db.newIterator(options);
   }
 
-  /** See {@link RowView#scan}. */
-  List<Row> scan(byte @Nullable [] after, int limit) throws RocksDBException {
+  /** See {@link StateStore.RowSnapshot#scan(byte[], byte[], int, long)}. */
+  List<Row> scan(byte @Nullable [] after, int limit, long bytesMax) throws RocksDBException {
     if (after == null) {
       rows.seekToFirst();
     } else {
@@ -45,8 +45,14 @@ final class PrefixReader implements AutoCloseable {
       }
     }
     List<Row> found = new ArrayList<>();
+    long bytes = 0;
     while (found.size() < limit && rows.isValid()) {
-      found.add(new Row(rows.key(), rows.value()));
+      Row row = new Row(rows.key(), rows.value());
+      found.add(row);
+      bytes += row.key().length + row.value().length;
+      if (found.size() == limit || bytes >= bytesMax) {
+        break; // many tombstones may lie before the next row
+      }
       rows.next();
     }
     rows.status();

@@ -17,6 +17,8 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.Snapshot;
 import org.rocksdb.WriteBatch;
 import org.rocksdb.WriteOptions;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Stores the rows of one group's replica in RocksDB. The write-ahead log is disabled because the
@@ -25,6 +27,8 @@ import org.rocksdb.WriteOptions;
  * Thread-safe, with a single writer.
  */
 public final class StateStore implements RowView, AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(StateStore.class);
+
   /** The RocksDB file that names the current manifest. */
   private static final String CURRENT = "CURRENT";
 
@@ -143,7 +147,7 @@ public final class StateStore implements RowView, AutoCloseable {
   public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
     handleLock.readLock().lock();
     try (PrefixReader rows = new PrefixReader(db(), readOptions, prefix)) {
-      return rows.scan(after, limit);
+      return rows.scan(after, limit, Long.MAX_VALUE);
     } catch (RocksDBException e) {
       throw unreadable(e);
     } finally {
@@ -212,9 +216,14 @@ public final class StateStore implements RowView, AutoCloseable {
 
     @Override
     public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
+      return scan(prefix, after, limit, Long.MAX_VALUE);
+    }
+
+    /** Also ends with the row whose key and value bring the total to {@code bytesMax}. */
+    public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit, long bytesMax) {
       handleLock.readLock().lock();
       try (PrefixReader rows = new PrefixReader(requireSameDb(), options, prefix)) {
-        return rows.scan(after, limit);
+        return rows.scan(after, limit, bytesMax);
       } catch (RocksDBException e) {
         throw new StoreFailedException(directory, e);
       } finally {
@@ -277,18 +286,43 @@ public final class StateStore implements RowView, AutoCloseable {
   public void write(WriteSet changes) {
     // Invalidate first: a reader that has seen one new row must not find an old one in the cache.
     changes.forEach((key, value) -> rowCache.remove(this, key), key -> rowCache.remove(this, key));
-    writeThrough(changes);
+    long bytes = writeThrough(changes);
     changes.forEach(
         (key, value) -> rowCache.add(this, key, value), key -> rowCache.add(this, key, null));
+    StateStore largest = resources.flushPolicy().written(this, bytes);
+    if (largest != null) {
+      largest.flushIfOpen();
+    }
   }
 
-  private void writeThrough(WriteSet changes) {
+  /** Returns the approximate memory that the rows take until they are flushed. */
+  private long writeThrough(WriteSet changes) {
     handleLock.readLock().lock();
     try (WriteBatch batch = new WriteBatch()) {
       changes.forEach(batch::put, batch::delete);
       db().write(writeOptions, batch);
+      return batch.getDataSize() + (long) batch.count() * FlushPolicy.ROW_OVERHEAD_BYTES;
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
+    } finally {
+      handleLock.readLock().unlock();
+    }
+  }
+
+  /**
+   * Starts a background flush for the writer of any store, which must neither wait for a restore of
+   * this one nor fail with it.
+   */
+  private void flushIfOpen() {
+    if (!handleLock.readLock().tryLock()) {
+      return;
+    }
+    try {
+      if (db != null) {
+        flushAsync();
+      }
+    } catch (StoreFailedException e) {
+      log.warn("cannot flush the store in {}", directory, e); // its own next write fails too
     } finally {
       handleLock.readLock().unlock();
     }
@@ -305,6 +339,7 @@ public final class StateStore implements RowView, AutoCloseable {
   }
 
   private void flush(boolean wait) {
+    resources.flushPolicy().flushed(this);
     handleLock.readLock().lock();
     try (FlushOptions how = new FlushOptions().setWaitForFlush(wait)) {
       db().flush(how);
@@ -377,6 +412,7 @@ public final class StateStore implements RowView, AutoCloseable {
 
   private void closeDb() {
     rowCache.removeAll(this);
+    resources.flushPolicy().flushed(this);
     if (db != null) {
       db.close();
       db = null;

@@ -34,6 +34,7 @@ public final class StoreResources implements AutoCloseable {
 
   private final Cache blockCache;
   private final WriteBufferManager writeBuffers;
+  private final FlushPolicy flushPolicy;
   private final RowCache rowCache = new RowCache();
   private final BloomFilter bloomFilter = new BloomFilter(BLOOM_BITS_PER_KEY);
 
@@ -46,6 +47,7 @@ public final class StoreResources implements AutoCloseable {
   public StoreResources(long blockCacheBytes, long writeBufferBytes) {
     blockCache = new LRUCache(blockCacheBytes);
     writeBuffers = new WriteBufferManager(writeBufferBytes, blockCache);
+    flushPolicy = new FlushPolicy(writeBufferBytes / 2); // the rest is for flushes in progress
   }
 
   /**
@@ -85,6 +87,10 @@ public final class StoreResources implements AutoCloseable {
             .setBlockSize(BLOCK_BYTES)
             .setFilterPolicy(bloomFilter));
     return options;
+  }
+
+  FlushPolicy flushPolicy() {
+    return flushPolicy;
   }
 
   RowCache rowCache() {
