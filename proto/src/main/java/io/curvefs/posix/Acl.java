@@ -1,5 +1,7 @@
 package io.curvefs.posix;
 
+import java.nio.ByteOrder;
+import java.nio.ByteBuffer;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -16,9 +18,12 @@ public record Acl(ByteString bytes) {
   private static final int HEAD_BYTES = 4;
   private static final int ENTRY_BYTES = 8;
   private static final int PERMISSIONS_AT = 2;
-  private static final int PLAIN_ENTRIES = 3;
+  private static final int ID_AT = 4;
+private static final int PLAIN_ENTRIES = 3;
   private static final int OWNER = 0x01;
-  private static final int GROUP = 0x04;
+  private static final int NAMED_USER = 0x02;
+private static final int GROUP = 0x04;
+private static final int NAMED_GROUP = 0x08;
   private static final int MASK = 0x10;
   private static final int OTHERS = 0x20;
 
@@ -66,6 +71,52 @@ public record Acl(ByteString bytes) {
       changed[at] = (byte) ((mode >> shift) & 7);
     }
     return new Acl(ByteString.copyFrom(changed));
+  }
+
+  /** The credentials of a process, as far as an ACL needs them. */
+  public interface Principal {
+    int uid();
+
+    boolean isInGroup(int gid);
+  }
+
+  /**
+   * Evaluates the ACL for a process that does not own the file; see acl(5). The file's mode
+   * overrides the entries for the mask and for others.
+   *
+   * @param access the requested rwx bits, 0 to 7
+   */
+  public boolean grants(Principal process, int fileGid, int mode, int access) {
+    ByteBuffer entries = bytes.asReadOnlyByteBuffer().slice().order(ByteOrder.LITTLE_ENDIAN);
+    boolean maskGrants = ((mode >> 3) & access) == access;
+    boolean inAnyGroup = false;
+    for (int at = HEAD_BYTES; at < bytes.size(); at += ENTRY_BYTES) {
+      int tag = entries.getShort(at);
+      int id = entries.getInt(at + ID_AT);
+      boolean entryGrants = (entries.getShort(at + PERMISSIONS_AT) & access) == access;
+      if (tag == NAMED_USER && id == process.uid()) {
+        return entryGrants && maskGrants;
+      }
+      if ((tag == GROUP && process.isInGroup(fileGid))
+          || (tag == NAMED_GROUP && process.isInGroup(id))) {
+        if (entryGrants) {
+          return maskGrants;
+        }
+        inAnyGroup = true;
+      }
+    }
+    return !inAnyGroup && (mode & access) == access;
+  }
+
+  /** Whether every group entry grants the requested rwx bits, before the mask is applied. */
+  public boolean grantsAllGroups(int access) {
+    for (int at = HEAD_BYTES; at < bytes.size(); at += ENTRY_BYTES) {
+      boolean isGroup = bytes.byteAt(at) == GROUP || bytes.byteAt(at) == NAMED_GROUP;
+      if (isGroup && (bytes.byteAt(at + PERMISSIONS_AT) & access) != access) {
+        return false;
+      }
+    }
+    return true;
   }
 
   private int[] modeOffsets() {

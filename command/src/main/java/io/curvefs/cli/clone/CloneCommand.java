@@ -1,5 +1,17 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.client.mount.TreeJobHandle;
+import com.google.protobuf.ByteString;
+import java.nio.file.AccessDeniedException;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.proto.TreeRequest;
+import java.util.stream.Stream;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.proto.CloneTree;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.cli.quota.QuotaAdminCommand;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
@@ -31,10 +43,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * Clones files by copying only metadata. If a mount cannot share objects, the kernel silently falls
- * back to copying the data, so support is checked first.
- */
+/** Clones a file or a tree by copying only metadata. The mount does the work. */
 @Command(
     name = "clone",
     description = {
@@ -44,204 +53,192 @@ import picocli.CommandLine.Parameters;
           + " without affecting the other.",
       "Links, special files, modes, times, extended attributes and ACLs are preserved,"
           + " and owners if you have permission to set them. A clone is not a snapshot: each"
-          + " file is cloned in its state at that moment."
+          + " file is cloned in its state at that moment.",
+ "If a clone is interrupted, run the same command again to resume it."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs clone /mnt/train/imagenet /mnt/train/imagenet-cleaned")
 public final class CloneCommand implements Callable<Integer> {
-  private static final int THREADS_MAX = 256;
+  
+private static final String DEVICE = "unix:dev";
 
-  /** Appears in the metrics of mounts that support the clone request. */
-  private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
-
-  @Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
+@Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
   private Path source;
 
   @Parameters(
       index = "1",
       paramLabel = "DST",
-      description = "Destination in the same mount; it must not exist.")
+      description = "Destination in the same mount; it must not exist, unless it is an incomplete clone of SRC.")
   private Path destination;
 
   @Option(
       names = "--threads",
       paramLabel = "N",
       defaultValue = "8",
-      description = "Number of files cloned in parallel. Default: ${DEFAULT-VALUE}")
+      description = "Number of batches of files cloned in parallel. Default: ${DEFAULT-VALUE}")
   private int threads;
 
-  private long skipped;
 
   @Override
   public Integer call() throws IOException {
-    if (threads < 1 || threads > THREADS_MAX) {
-      throw new IllegalArgumentException("option --threads must be from 1 to " + THREADS_MAX);
+    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
     }
     Path original = source.toRealPath();
-    Path copy = resolveDestination(original);
-    requireCloneSupport(original);
+    Path directory = destinationDirectory(original);
+    if (MountTable.containing(original).isEmpty()) {
+      throw new IOException(
+          FileNameCodec.of(source)
+              + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
+    }
+    if (Files.isRegularFile(original) && !Files.isReadable(original)) {
+      throw new AccessDeniedException(FileNameCodec.of(source));
+    }
 
     long begun = System.nanoTime();
-    TreeCloner.CloneCounts cloned = run(original, copy);
-    if (cloned.ownersLost() + cloned.attributesLost() > 0) {
+    Map<String, Long> counts = run(original, directory);
+    long ownersLost = counts.getOrDefault(CloneCounts.OWNERS_LOST, 0L);
+    long attributesLost = counts.getOrDefault(CloneCounts.ATTRIBUTES_LOST, 0L);
+    if (ownersLost + attributesLost > 0) {
       System.err.printf(
           "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
               + " extended attributes%n",
-          cloned.ownersLost(), cloned.attributesLost());
+          ownersLost, attributesLost);
     }
+    long skipped = counts.getOrDefault(TreeJobContext.SKIPPED, 0L);
     System.out.printf(
         "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
-        cloned.files(),
-        ByteSize.text((double) cloned.bytes()),
-        cloned.directories(),
-        cloned.others(),
+        counts.getOrDefault(CloneCounts.FILES, 0L),
+        bytes(counts),
+        counts.getOrDefault(CloneCounts.DIRECTORIES, 0L),
+        counts.getOrDefault(CloneCounts.OTHERS, 0L),
         (System.nanoTime() - begun) / 1e9,
         skipped == 0 ? "" : "; " + skipped + " skipped");
     return skipped == 0 ? 0 : 1;
   }
 
-  private Path resolveDestination(Path original) throws IOException {
+  private static String bytes(Map<String, Long> counts) {
+    return ByteSize.text((double) counts.getOrDefault(CloneCounts.BYTES, 0L));
+  }
+
+  /** Returns the real path of the directory that will contain the copy. */
+  private Path destinationDirectory(Path original) throws IOException {
     String from = FileNameCodec.of(source);
     String to = FileNameCodec.of(destination);
     Path parent = destination.toAbsolutePath().getParent();
-    if (parent == null || Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
-      throw new IOException(to + " already exists: DST must be the new name of the copy");
+    // The mount decides whether an existing directory is an incomplete clone.
+    boolean mayResume =
+        Files.isDirectory(original)
+            && Files.isDirectory(destination, LinkOption.NOFOLLOW_LINKS)
+            && !destination.endsWith(".")
+            && !destination.endsWith("..");
+    if (parent == null || (Files.exists(destination, LinkOption.NOFOLLOW_LINKS) && !mayResume)) {
+      throw alreadyExists();
     }
     Path directory = parent.toRealPath();
     if (directory.startsWith(original)) {
       throw new IOException(
           to + " is inside " + from + ": choose a destination outside the source");
     }
-    if (InodeStatus.of(directory).device() != InodeStatus.of(original).device()) {
-      throw new IOException(
-          from
-              + " and "
-              + to
-              + " are not in the same mount: objects can be shared only within one file system;"
-              + " use paths in the same mount, or copy the data with 'cp -a'");
+    if (!Files.getAttribute(directory, DEVICE).equals(Files.getAttribute(original, DEVICE))) {
+      throw mayResume
+          ? alreadyExists()
+          : new IOException(
+              from
+                  + " and "
+                  + to
+                  + " are not in the same mount: objects can be shared only within one file system;"
+                  + " use paths in the same mount, or copy the data with 'cp -a'");
     }
-    return directory.resolve(destination.getFileName());
+    return directory;
   }
 
-  private void requireCloneSupport(Path original) throws IOException {
-    MountTable.MountEntry entry =
-        MountTable.containing(original)
-            .orElseThrow(
-                () ->
-                    new IOException(
-                        FileNameCodec.of(source)
-                            + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
-    MountSpec spec = MountSpec.parse(entry.source());
-    try (AdminClient client = new AdminClient(spec.servers())) {
-      Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT_TIMEOUT);
-      if (routing.getFileSystem().hasVolumeStorage()) {
-        throw new IOException(
-            "'"
-                + spec.fileSystem()
-                + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
-      }
-      if (!routing.getOneHost()) {
-        throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
-      }
-    } catch (StatusException e) {
-      // Users of the mount need no token: skip this check, and let the mount share what it can.
-      if (!RpcErrors.isAuthFailure(e) && e.errorCode() != ErrorCode.NOT_GRANTED) {
-        throw e;
-      }
+  private IOException alreadyExists() {
+    return new IOException(
+        FileNameCodec.of(destination) + " already exists: DST must be the new name of the copy");
+  }
+
+  /** Runs the job and returns its counters. */
+  private Map<String, Long> run(Path original, Path directory) throws IOException {
+    CloneTree.Builder clone =
+        CloneTree.newBuilder()
+            .setSource(TreeJobHandle.ticket(original))
+            .setName(ByteString.copyFrom(FileNameCodec.bytes(destination.getFileName())));
+    for (Path point : MountTable.below(original)) {
+      clone.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+    }
+    TreeJobHandle job =
+        TreeJobHandle.start(
+            directory, TreeRequest.newBuilder().setThreads(threads).setClone(clone).build());
+    boolean isTree = Files.isDirectory(original);
+    TreeStatus last;
+    try (job;
+        ProgressLine progress = new ProgressLine()) {
+      last = TreeJobRunner.await(job, new CloneProgress(original, isTree, progress));
+    } catch (IOException e) {
+      throw new IOException(e.getMessage() + advice(isTree), e);
+    }
+    if (!last.hasFailure()) {
+      return last.getCountsMap();
+    }
+    boolean hasStarted = last.containsCounts(CloneCounts.DIRECTORIES);
+    if (!hasStarted && last.getFailure().getErrno() == ErrorCode.EEXIST.code()) {
+      throw alreadyExists();
+    }
+    throw new IOException(
+        TreeJobRunner.describe(destination, last.getFailure())
+            + (hasStarted || !isTree ? advice(isTree) : ""));
+  }
+
+  /** Says what to do about an incomplete destination, if there may be one. */
+  private String advice(boolean isTree) {
+    if (Files.notExists(destination, LinkOption.NOFOLLOW_LINKS)) {
+      return "";
+    }
+    return "; "
+        + FileNameCodec.of(destination)
+        + " is incomplete: "
+        + (isTree
+            ? "run the same command again to resume, or remove it"
+            : "remove it before you try again");
+  }
+
+  private final class CloneProgress implements TreeJobRunner.Listener {
+    private final Path original;
+    private final boolean isTree;
+    private final ProgressLine line;
+
+    CloneProgress(Path original, boolean isTree, ProgressLine line) {
+      this.original = original;
+      this.isTree = isTree;
+      this.line = line;
     }
 
-    Map<String, Double> statistics;
-    long staged;
-    try {
-      MountHandle mount = MountHandle.containing(original);
-      statistics = mount.statistics();
-      staged = mount.backlog().map(MountHandle.BacklogStatus::files).orElse(0L);
-    } catch (IOException e) {
+    @Override
+    public void progressed(Map<String, Long> counts) {
+      long cloned =
+          Stream.of(CloneCounts.FILES, CloneCounts.DIRECTORIES, CloneCounts.OTHERS)
+              .mapToLong(name -> counts.getOrDefault(name, 0L))
+              .sum();
+      line.show(
+          "cloned %d entries, %s; %d found so far"
+              .formatted(cloned, bytes(counts), counts.getOrDefault(CloneCounts.FOUND, 0L)));
+    }
+
+    @Override
+    public void skipped(TreeProblem problem) {
+      line.clear();
+      System.err.println("curvefs: skipped: " + TreeJobRunner.describe(original, problem));
+    }
+
+    @Override
+    public void interrupted(TreeStatus last) {
+      line.clear();
       System.err.println(
-          "curvefs: cannot query the mount's root from here: if the mount runs an older"
-              + " version, the data is copied");
-      return;
+          last.hasFailure()
+              ? "curvefs: interrupted" + advice(isTree)
+              : "curvefs: interrupted after the clone was complete");
     }
-    if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
-      throw new IOException(
-          "the mount at "
-              + FileNameCodec.of(entry.point())
-              + " runs an older version and would copy the data: remount it with this version");
-    }
-    if (staged > 0) {
-      System.err.printf(
-          "curvefs: %d files are still in the write-back journal: any that are not"
-              + " uploaded by the time they are cloned are copied instead%n",
-          staged);
-    }
-  }
-
-  private TreeCloner.CloneCounts run(Path original, Path copy) throws IOException {
-    try (ProgressLine lines = new ProgressLine();
-        TerminalProgressBar bar =
-            TerminalDetector.isStderrTerminal()
-                ? TerminalProgressBar.ofSteps("clone", countEntries(original, lines))
-                : TerminalProgressBar.NONE) {
-      TreeCloner.CloneListener listener =
-          new TreeCloner.CloneListener() {
-            @Override
-            public void progressed(TreeCloner.CloneCounts soFar) {
-              String bytes = ByteSize.text((double) soFar.bytes());
-              if (bar.isShown()) {
-                bar.show(soFar.names(), bytes);
-              } else {
-                lines.show("cloned " + soFar.names() + " entries, " + bytes);
-              }
-            }
-
-            @Override
-            public void skipped(IOException reason) {
-              skipped++;
-              System.err.println(
-                  "curvefs: skipped: " + TerminalEscaper.escape(describeFailure(reason)));
-            }
-          };
-      return new TreeCloner(threads, listener).run(original, copy);
-    } catch (IOException e) {
-      if (e instanceof FileAlreadyExistsException
-          || Files.notExists(copy, LinkOption.NOFOLLOW_LINKS)) {
-        throw e;
-      }
-      throw new IOException(
-          describeFailure(e)
-              + "; "
-              + FileNameCodec.of(destination)
-              + " is incomplete: remove it before you try again",
-          e);
-    }
-  }
-
-  private static String describeFailure(IOException failure) {
-    return String.valueOf(FileErrorMessages.withReason(failure).getMessage());
-  }
-
-  /** Counts the entries in the tree, as the total for the progress bar. */
-  private static long countEntries(Path original, ProgressLine progress) throws IOException {
-    long[] names = {0};
-    Files.walkFileTree(
-        original,
-        new SimpleFileVisitor<>() {
-          @Override
-          public FileVisitResult preVisitDirectory(Path directory, BasicFileAttributes attributes) {
-            return visitFile(directory, attributes);
-          }
-
-          @Override
-          public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) {
-            progress.show("found " + ++names[0] + " entries");
-            return FileVisitResult.CONTINUE;
-          }
-
-          @Override
-          public FileVisitResult visitFileFailed(Path file, IOException reason) {
-            return FileVisitResult.CONTINUE; // the clone itself reports the error
-          }
-        });
-    return names[0];
   }
 }

@@ -1,6 +1,4 @@
-/**
- * The {@code clone} command, which copies a tree without its data through system calls on a mount.
- */
+/** {@code curvefs clone}: checks its arguments, and runs the clone as a job of the mount. */
 @NullMarked
 package io.curvefs.cli.clone;
 

@@ -316,20 +316,15 @@ class ArchitectureTest {
                   .or(COMMAND_CLASSES));
 
   @ArchTest
-  static final ArchRule cloneLogicDoesNotDependOnMountInternals =
+  static final ArchRule treeJobsDoNotDependOnFuseOrTheMountProcess =
       noClasses()
-          .that(logicIn("io.curvefs.cli.clone.."))
+          .that()
+          .resideInAPackage("io.curvefs.client.tree..")
           .should()
-          .dependOnClassesThat(
-              resideInAPackage(OURS)
-                  .and(
-                      not(
-                          logicIn(
-                              "io.curvefs.cli.clone..",
-                              "io.curvefs.client.text..",
-                              "io.curvefs.runtime.libc.."))));
+          .dependOnClassesThat()
+          .resideInAnyPackage("io.curvefs.client.fuse..", "io.curvefs.client.mount..", "jnr..");
 
-  @ArchTest
+@ArchTest
   static final ArchRule textFormattingIsSelfContained =
       mayDependOnlyOn(
           new String[] {"io.curvefs.client.text.."}, new String[] {"io.curvefs.client.text.."});
@@ -467,7 +462,6 @@ class ArchitectureTest {
           "io.curvefs.runtime.libc..",
           "io.curvefs.runtime.libc..",
           DEVICE,
-          "io.curvefs.cli.clone..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.client.meta.lease..",
           "io.curvefs.client.mount..",

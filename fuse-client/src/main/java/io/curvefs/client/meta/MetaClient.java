@@ -194,6 +194,15 @@ public final class MetaClient implements AutoCloseable {
     return routes.supportsExtendedFeatures();
   }
 
+  /** Whether all metaservers understand the requests of {@link BatchClient}. */
+  public boolean supportsBatches() {
+    return routes.supportsBatches();
+  }
+
+  GroupId groupOf(InodeId inode) throws StatusException {
+    return routes.groupOf(inode);
+  }
+
   /** Returns the UUID of the file system's cluster. */
   public String cluster() {
     return routes.cluster();
@@ -366,7 +375,7 @@ public final class MetaClient implements AutoCloseable {
    */
   record FetchedAttributes(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased) {}
 
-  private Map<GroupId, List<Long>> byGroup(Collection<InodeId> ids) throws StatusException {
+  Map<GroupId, List<Long>> byGroup(Collection<InodeId> ids) throws StatusException {
     Map<GroupId, List<Long>> byGroup = new HashMap<>();
     for (InodeId id : ids) {
       byGroup.computeIfAbsent(routes.groupOf(id), g -> new ArrayList<>()).add(id.value());

@@ -73,6 +73,11 @@ final class MountRoutingTable {
     return routing.getOneHost();
   }
 
+  /** See {@code Routing.batches}. */
+  boolean supportsBatches() {
+    return routing.getBatches();
+  }
+
   /** Returns the UUID of the file system's cluster. */
   String cluster() {
     return routing.getClusterUuid();

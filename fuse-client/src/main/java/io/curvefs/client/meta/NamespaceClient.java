@@ -44,6 +44,7 @@ public final class NamespaceClient {
   private final FileOpener files;
   private final NamespaceMutator mutator;
   private final LockClient locks;
+private final BatchClient batches;
 
   /**
    * FIFOs, devices, symbolic links and directories that this mount removed. A process may still
@@ -70,6 +71,7 @@ public final class NamespaceClient {
     this.files = new FileOpener(meta, options, cache);
     this.locks = new LockClient(meta, cache);
     this.mutator = new NamespaceMutator(meta, cache, directoryNames, files, removed);
+this.batches = new BatchClient(meta, mutator);
   }
 
   public MetaClient meta() {
@@ -331,7 +333,11 @@ public final class NamespaceClient {
     return locks;
   }
 
-  public NamespaceMutator mutator() {
+  public BatchClient batches() {
+return batches;
+}
+
+public NamespaceMutator mutator() {
     return mutator;
   }
 

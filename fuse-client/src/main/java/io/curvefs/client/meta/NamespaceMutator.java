@@ -1,5 +1,6 @@
 package io.curvefs.client.meta;
 
+import io.curvefs.proto.CreateBatch;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
@@ -81,6 +82,23 @@ public final class NamespaceMutator {
         create,
         mutateEntry(
             parent, create.getName(), () -> changes.change(parent, mutation().setCreate(create))));
+  }
+
+  /**
+   * Updates the caches after a batch of creates. The new entries are not cached, because they would
+   * evict metadata that is in use.
+   *
+   * @param changed null if the batch failed, and may have been applied
+   */
+  void created(CreateBatch batch, MutationSender.@Nullable MutationResult changed) {
+    InodeId parent = new InodeId(batch.getParent());
+    batch.getEntriesList().forEach(entry -> cache.changed(parent, entry.getName()));
+    names.invalidate(parent);
+    if (changed != null && changed.reply().hasParent()) {
+      cache.putMutated(changed.reply().getParent(), changed);
+    } else {
+      cache.expire(parent);
+    }
   }
 
   @FunctionalInterface

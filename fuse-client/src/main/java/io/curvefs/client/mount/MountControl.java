@@ -45,7 +45,8 @@ final class MountControl implements ControlAttributes {
   private final MeterRegistry registry;
   private final UploadBacklog backlog;
   private final MountWarmup warmup;
-  private final CacheDropper dropper;
+  private final ControlAttributes trees;
+private final CacheDropper dropper;
   private final Runnable leaveBacklog;
 
   /**
@@ -78,22 +79,25 @@ final class MountControl implements ControlAttributes {
       String accessLog,
       MeterRegistry registry,
       UploadBacklog backlog,
-      MountWarmup warmup,
-      CacheDropper dropper,
+      MountWarmup warmup, ControlAttributes trees, CacheDropper dropper,
       Runnable leaveBacklog) {
     this.bucket = bucket;
     this.accessLog = accessLog;
     this.registry = registry;
     this.backlog = backlog;
     this.warmup = warmup;
-    this.dropper = dropper;
+    this.trees = trees;
+this.dropper = dropper;
     this.leaveBacklog = leaveBacklog;
   }
 
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
-    if (name.startsWith(DROP_CACHES_VIA_GET)) {
+    if (name.startsWith(TREE_PREFIX)) {
+return trees.get(caller, inode, name);
+}
+if (name.startsWith(DROP_CACHES_VIA_GET)) {
       warmup.rights().require(caller); // the kernel checks only read permission
       drop(name.substring(DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;
@@ -133,6 +137,9 @@ final class MountControl implements ControlAttributes {
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws IOException {
+    if (name.startsWith(TREE_PREFIX)) {
+      return trees.set(caller, inode, name, value);
+    }
     // the kernel checks only this inode's permissions, which is not enough
     warmup.rights().require(caller);
     if (name.equals(WarmupXattrs.OP)) {

@@ -1,5 +1,7 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.tree.TreeJobs;
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
@@ -158,19 +160,20 @@ public final class MountProcess implements AutoCloseable {
                   options,
                   budget.transferBytes(),
                   registry));
-      MountControl control =
+      TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
+MountControl control =
           new MountControl(
               path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
               data.backlog(),
-              warmup,
-              this::drop,
+              warmup, trees, this::drop,
               () -> leaveBacklog = true);
       VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs::closeUnopened);
       opened(vfs.locks());
+opened(trees).serve(new TreeServices(namespace, vfs));
       vfs.setOpenListener(warmup);
       path.register(registry);
       MountStatistics statistics = new MountStatistics(registry);

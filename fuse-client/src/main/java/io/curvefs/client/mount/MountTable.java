@@ -105,6 +105,16 @@ public final class MountTable {
     return found;
   }
 
+  /** Returns the mount points of any type below a real path, relative to it. */
+  public static List<Path> below(Path directory) throws IOException {
+    return entries().stream()
+        .map(MountEntry::point)
+        .filter(point -> point.startsWith(directory) && !point.equals(directory))
+        .map(directory::relativize)
+        .distinct()
+        .toList();
+  }
+
   /** Returns each CurveFS mount once, ignoring its additional bind mounts. */
   public static List<MountEntry> all() throws IOException {
     Map<Path, MountEntry> topmost = new LinkedHashMap<>();

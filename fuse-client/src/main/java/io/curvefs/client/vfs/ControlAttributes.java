@@ -16,9 +16,20 @@ public interface ControlAttributes {
   /** Attributes with this prefix exist on every inode; all others only on the root. */
   String ANY_INODE_PREFIX = PREFIX + "warmup.op";
 
+  /**
+   * The attributes of tree jobs, which exist on every inode. The kernel checks no permissions on
+   * the inode for the system namespace.
+   */
+  String TREE_PREFIX = "system.curvefs.tree.";
+
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
     int uid();
+
+    int gid();
+
+    /** The id of the calling thread, or 0 if it is outside the mount's pid namespace. */
+    int thread();
 
     /** Whether the caller is a member of the group, as its primary or a supplementary group. */
     boolean isInGroup(int gid);

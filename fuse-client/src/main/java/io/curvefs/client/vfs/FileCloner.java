@@ -58,11 +58,16 @@ public final class FileCloner {
         copy.isInBucket() && namespace.meta().supportsExtendedFeatures() && offset == copyOffset);
     require(!original.isDirty() && !copy.isDirty());
     open.throwIfDataDropped();
+    return copy(original.inode(), copy, offset, bytesMax);
+  }
+
+  /** Like {@link #copy(long, long, long, long, long)}, for files without uncommitted data. */
+  long copy(InodeId original, FileIo copy, long offset, long bytesMax) throws IOException {
     Attributes before = namespace.lastKnown(copy.inode());
     require(before.length() <= offset);
 
     int first = ChunkLayout.chunkIndex(offset);
-    ReadReply chunks = sharedChunks(original.inode(), first);
+    ReadReply chunks = sharedChunks(original, first);
     long end =
         Math.min(
             Math.min(offset + bytesMax, chunks.getInodes(0).getLength()),
@@ -81,7 +86,7 @@ public final class FileCloner {
         .forEach(chunk -> unreferenced.addAll(BlockSet.of(chunk.getExtentsList())));
     try {
       for (IndexedChunk kept :
-          namespace.meta().chunks(original.inode(), first, CHUNKS_MAX).getChunksList()) {
+          namespace.meta().chunks(original, first, CHUNKS_MAX).getChunksList()) {
         unreferenced.removeAll(BlockSet.of(kept.getChunk().getExtentsList()));
       }
     } finally {

@@ -61,6 +61,16 @@ final class QuotaEnforcer {
     charge(treesOf(parent), 0, 1, null);
   }
 
+  /** Charges inodes and their bytes that are about to be created in a directory. */
+  void chargeCreate(InodeId parent, long bytes, int inodes) throws StatusException {
+    charge(treesOf(parent), bytes, inodes, null);
+  }
+
+  /** Whether any quota covers the directory. */
+  boolean covers(InodeId directory) throws StatusException {
+    return !treesOf(directory).isEmpty();
+  }
+
   /** Charges a file's growth, if any, before it is extended to {@code end}. */
   void chargeGrowth(FileIo file, long end) throws StatusException {
     List<Long> counting = treesOf(file.inode());

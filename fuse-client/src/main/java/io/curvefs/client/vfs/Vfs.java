@@ -46,7 +46,8 @@ public final class Vfs {
   private final SparseFileOperations space;
   private final RenameOperations renames;
   private final FileCloner clones;
-  private final FileLocks locks;
+  private final TreeSupport trees;
+private final FileLocks locks;
   private final QuotaEnforcer quotas;
   private final SiblingReadAhead siblings;
   private final KernelCacheTracker kernelCache;
@@ -74,7 +75,8 @@ public final class Vfs {
     this.renames = new RenameOperations(namespace, files, quotas, options);
     this.locks = new FileLocks(namespace, files, this.kernelCache);
     this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
-    this.xattrs =
+    this.trees = new TreeSupport(namespace, files, quotas, clones);
+this.xattrs =
         new XattrHandler(
             namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);
     this.options = options;
@@ -533,7 +535,11 @@ public final class Vfs {
     return clones;
   }
 
-  public RenameOperations renames() {
+  public TreeSupport trees() {
+return trees;
+}
+
+public RenameOperations renames() {
     return renames;
   }
 

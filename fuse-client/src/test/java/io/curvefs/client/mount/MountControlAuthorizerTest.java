@@ -50,6 +50,16 @@ class MountControlAuthorizerTest {
 
   private record User(int uid, Set<Integer> groups) implements CallerCredentials {
     @Override
+    public int gid() {
+      return uid;
+    }
+
+    @Override
+    public int thread() {
+      return 0;
+    }
+
+    @Override
     public boolean isInGroup(int gid) {
       return groups.contains(gid);
     }

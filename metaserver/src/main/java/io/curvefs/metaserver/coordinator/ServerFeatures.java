@@ -41,8 +41,11 @@ public final class ServerFeatures {
   /** Replicas check {@code PutCacheCluster.based_on}. */
   public static final int CACHE_CLUSTER_VERSIONS = 9;
 
+  /** Servers understand the batched requests of tree commands, and their effects. */
+  public static final int BATCHES = 10;
+
   /** The feature level of this version. */
-  public static final int CURRENT = CACHE_CLUSTER_VERSIONS;
+  public static final int CURRENT = BATCHES;
 
   private ServerFeatures() {}
 }

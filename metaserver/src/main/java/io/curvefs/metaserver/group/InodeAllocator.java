@@ -28,10 +28,15 @@ public final class InodeAllocator {
    * @throws IllegalStateException if the group does not hold the partition
    */
   public InodeId allocate(int fileSystem, int partition) {
+    return allocate(fileSystem, partition, 1);
+  }
+
+  /** Allocates consecutive IDs and returns the first. */
+  public InodeId allocate(int fileSystem, int partition, int count) {
     AtomicLong counter =
         next.computeIfAbsent(new PartitionKey(fileSystem, partition), this::firstFree);
-    long id = counter.getAndIncrement();
-    if (new InodeId(id).partition() != partition) {
+    long id = counter.getAndAdd(count);
+if (new InodeId(id + count - 1).partition() != partition) {
       throw new IllegalStateException(
           "partition " + partition + " of file system " + fileSystem + " has no inode id left");
     }

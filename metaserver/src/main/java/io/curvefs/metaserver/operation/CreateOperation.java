@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -32,7 +33,7 @@ final class CreateOperation {
   static MutationPlan plan(Create create, PlanningContext context)
       throws StatusException, CannotPlanYetException {
     OperationChecks.requireValidName(create.getName());
-    checkType(create);
+    checkType(create.getType(), create.getSymlinkTarget());
     InodeId parentId = OperationChecks.id(create.getParent());
     Inode parent = OperationChecks.directory(context, parentId);
     if (context.dentry(parentId, create.getName()) != null) {
@@ -60,16 +61,16 @@ final class CreateOperation {
         .build();
   }
 
-  private static void checkType(Create create) throws StatusException {
-    switch (create.getType()) {
-      case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
+  static void checkType(FileType type, ByteString symlinkTarget) throws StatusException {
+switch (type) {
+case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
         // no further checks
       }
       case SYMLINK -> {
-        if (create.getSymlinkTarget().isEmpty()) {
+        if (symlinkTarget.isEmpty()) {
           throw new StatusException(ErrorCode.ENOENT);
         }
-        if (create.getSymlinkTarget().size() > TARGET_BYTES_MAX) {
+        if (symlinkTarget.size() > TARGET_BYTES_MAX) {
           throw new StatusException(ErrorCode.ENAMETOOLONG);
         }
       }

@@ -17,7 +17,8 @@ public final class MutationPlanner {
       throws StatusException, CannotPlanYetException {
     return switch (request.getKindCase()) {
       case CREATE -> CreateOperation.plan(request.getCreate(), context);
-      case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
+      case CREATE_BATCH -> CreateBatchOperation.plan(request.getCreateBatch(), context);
+case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
       case REMOVE_DIR -> RemoveDirOperation.plan(request.getRemoveDir(), context);
       case LINK -> LinkOperation.plan(request.getLink(), context);
       case RENAME -> RenameOperation.plan(request.getRename(), true, context);
@@ -30,7 +31,8 @@ public final class MutationPlanner {
       case SET_RIGHTS -> SetAclOperation.plan(request.getSetRights(), context);
       case PROMISE -> FallocateOperation.plan(request.getPromise(), context);
       case SHARE_CHUNKS -> ShareChunksOperation.plan(request.getShareChunks(), context);
-      case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
+      case SHARE_FILES -> ShareChunksOperation.plan(request.getShareFiles(), context);
+case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
       case RECOUNT -> QuotaOperation.plan(request.getRecount(), context);
       case COMPACT -> CompactOperation.plan(request.getCompact(), context);
       case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), context);

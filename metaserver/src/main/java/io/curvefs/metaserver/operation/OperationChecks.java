@@ -71,6 +71,13 @@ final class OperationChecks {
     }
   }
 
+  /** Requires an inode of this group, for effects that cannot be part of a transaction. */
+  static void requireLocal(PlanningContext context, InodeId id) throws StatusException {
+    if (!context.isLocal(id.partition())) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "inode " + id + " is in another group");
+    }
+  }
+
   /** Requires a regular file whose data is in the object store. */
   static void requireFileInBucket(PlanningContext context, InodeId id)
       throws StatusException, CannotPlanYetException {

@@ -31,6 +31,9 @@ public interface PlanningContext {
    */
   @Nullable Inode inode(InodeId id) throws StatusException, CannotPlanYetException;
 
+  /** Whether the partition belongs to this group. */
+  boolean isLocal(int partition) throws StatusException;
+
   /** See {@link #inode}. */
   @Nullable Dentry dentry(InodeId parent, ByteString name)
       throws StatusException, CannotPlanYetException;
@@ -49,6 +52,12 @@ public interface PlanningContext {
    * first ID of the partition's range.
    */
   long newInode(int partition) throws StatusException;
+
+  /** Allocates consecutive inode IDs in a partition of this group, and returns the first. */
+  long newInodes(int partition, int count);
+
+  /** Whether the directory, which must be in this group, has an entry with this name. Ignores locks. */
+  boolean hasEntry(InodeId parent, ByteString name);
 
   /** The partition for a new directory. */
   int choosePartition() throws StatusException;

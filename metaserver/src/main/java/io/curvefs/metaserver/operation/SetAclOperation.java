@@ -24,18 +24,21 @@ final class SetAclOperation {
   static MutationPlan plan(SetRights set, PlanningContext context)
       throws StatusException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getInode());
-    Inode inode = OperationChecks.inode(context, id);
+    check(set, OperationChecks.inode(context, id).getType());
+    return MutationPlan.of(id, Effect.newBuilder().setSetRights(set));
+  }
+
+  static void check(SetRights set, FileType type) throws StatusException {
     for (ByteString acl : List.of(set.getAcl(), set.getDefaultAcl())) {
       if (!acl.isEmpty()) {
         Acl.checked(acl);
       }
     }
-    if (!set.getDefaultAcl().isEmpty() && inode.getType() != FileType.DIRECTORY) {
+    if (!set.getDefaultAcl().isEmpty() && type != FileType.DIRECTORY) {
       throw new StatusException(ErrorCode.EACCES);
     }
     if (set.getCapability().size() > CAPABILITY_BYTES_MAX) {
       throw new StatusException(ErrorCode.EINVAL);
-    }
-    return MutationPlan.of(id, Effect.newBuilder().setSetRights(set));
+}
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.operation;
 
+import io.curvefs.proto.ShareFiles;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -19,9 +20,31 @@ final class ShareChunksOperation {
       throws StatusException, CannotPlanYetException {
     InodeId id = OperationChecks.id(share.getInode());
     OperationChecks.requireFileInBucket(context, id);
+    return MutationPlan.of(id, effect(share));
+  }
+
+  /** Plans the first step of cloning a batch of files. */
+  static MutationPlan plan(ShareFiles share, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    if (context.volumes() != null) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    CreateBatchOperation.requireBatchSize(share.getFilesCount());
+    MutationPlan.Builder plan = MutationPlan.builder();
+    for (ShareChunks file : share.getFilesList()) {
+      InodeId id = OperationChecks.id(file.getInode());
+      OperationChecks.requireLocal(context, id);
+      if (context.inode(id) != null) {
+        plan.step(id, effect(file));
+      }
+    }
+    return plan.build();
+  }
+
+  private static Effect.Builder effect(ShareChunks share) throws StatusException {
     if (share.getIndexesCount() > CHUNKS_MAX) {
       throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + CHUNKS_MAX + " chunks");
     }
-    return MutationPlan.of(id, Effect.newBuilder().setShareChunks(share));
+    return Effect.newBuilder().setShareChunks(share);
   }
 }

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.operation;
 
+import io.curvefs.proto.Xattr;
+import java.util.ArrayList;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -24,10 +26,7 @@ final class XattrOperation {
 
   static MutationPlan plan(SetXattr set, PlanningContext context)
       throws StatusException, CannotPlanYetException {
-    checkName(set.getName());
-    if (set.getValue().size() > VALUE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.E2BIG);
-    }
+    check(set.getName(), set.getValue());
     InodeId id = OperationChecks.id(set.getInode());
     OperationChecks.inode(context, id);
     boolean exists = context.hasXattr(id, set.getName());
@@ -61,6 +60,27 @@ final class XattrOperation {
   private static boolean fits(ByteString name, List<ByteString> others) {
     int bytes = others.stream().mapToInt(other -> other.size() + 1).sum();
     return others.size() < NamespaceRows.XATTRS_MAX && bytes + name.size() < NAMES_BYTES_MAX;
+  }
+
+  /** Validates xattrs that are set together on an inode that has the given names. */
+  static void check(List<Xattr> xattrs, List<ByteString> existing) throws StatusException {
+    List<ByteString> names = new ArrayList<>(existing);
+    for (Xattr xattr : xattrs) {
+      check(xattr.getName(), xattr.getValue());
+      if (!names.contains(xattr.getName())) {
+        if (!fits(xattr.getName(), names)) {
+          throw new StatusException(ErrorCode.ENOSPC);
+        }
+        names.add(xattr.getName());
+      }
+    }
+  }
+
+  private static void check(ByteString name, ByteString value) throws StatusException {
+    checkName(name);
+    if (value.size() > VALUE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.E2BIG);
+    }
   }
 
   private static void checkName(ByteString name) throws StatusException {

@@ -99,6 +99,11 @@ public final class RaftGroup<O> implements AutoCloseable {
     return store.snapshot();
   }
 
+  /** Like {@link #freezeRows}, for point lookups: the blocks that they read are cached. */
+  public StateStore.RowSnapshot freezeRowsForLookups() {
+    return store.snapshot(true);
+  }
+
   /**
    * Appends an entry to the log.
    *

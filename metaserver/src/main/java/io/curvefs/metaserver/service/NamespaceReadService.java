@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.service;
 
+import io.curvefs.metaserver.state.InodeContentsReader;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -93,7 +94,7 @@ record NamespaceReadService(
   private static boolean readsManyRows(ReadRequest request) {
     return request.hasListDirectory()
         || request.hasGetInodes()
-        || request.hasGetFiles()
+        || request.hasGetFiles() || request.hasGetContents()
         || request.hasListTrash()
         || request.hasGetQuotas()
         || request.hasScanChunks()
@@ -166,8 +167,13 @@ record NamespaceReadService(
       case LIST_DIRECTORY -> list(namespace, request.getListDirectory());
       case GET_CHUNKS -> chunks(namespace, request.getGetChunks());
       case GET_FILES -> files(namespace, request.getGetFiles());
+      case GET_CONTENTS -> {
+        try (StateStore.RowSnapshot rows = group.raft().freezeRowsForLookups()) {
+          yield new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
+        }
+      }
       case GET_XATTR -> {
-        InodeId id = existing(namespace, request.getGetXattr().getInode());
+      InodeId id = existing(namespace, request.getGetXattr().getInode());
         byte[] value = namespace.xattr(id, request.getGetXattr().getName());
         if (value == null) {
           throw new StatusException(ErrorCode.ENODATA);
@@ -226,8 +232,7 @@ record NamespaceReadService(
       case GET_FILES -> request.getGetFiles().getIdsList();
       case GET_XATTR -> List.of(request.getGetXattr().getInode());
       case LIST_XATTRS -> List.of(request.getListXattrs().getInode());
-      case OPEN,
-          GET_USAGE,
+      case OPEN, GET_CONTENTS, GET_USAGE,
           GET_LOCKS,
           GET_QUOTAS,
           GET_SPACE,

@@ -122,15 +122,15 @@ final class DataEffects {
     Inode inode = inodes.existing(share.getInode()).build();
     for (int index : share.getIndexesList()) {
       Chunk chunk = new NamespaceRows(rows, fileSystem).chunk(inode, index);
-      if (chunk != null) {
+      if (chunk != null && !chunk.getShared()) {
         Chunk.Builder shared = chunk.toBuilder().setShared(true);
         rows.put(RowKeys.chunk(fileSystem, inode.getId(), index), shared);
-        SharedSliceIndex.update(rows, fileSystem, inode.getId(), chunk, shared);
+        SharedSliceIndex.add(rows, fileSystem, inode.getId(), shared);
       }
     }
   }
 
-  /** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
+/** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
   private void dropDataAfter(Inode.Builder inode, long length, int extentsMax)
       throws ConditionFailedException {
     int index = ChunkLayout.chunkIndex(length);

@@ -1,5 +1,8 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.proto.InsertEntries;
+import io.curvefs.proto.InodeOrBuilder;
+import io.curvefs.proto.NewEntry;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
@@ -50,6 +53,26 @@ final class DirectoryEffects {
     put(insert.getParent(), insert.getName(), insert.getChild(), insert.getType());
     quotas.onEntryAdded(parent, insert.getTreesList());
     touch(parent, 1, links(insert.getType()));
+  }
+
+  /** Inserts the names of a batch, and returns the directory. */
+  InodeOrBuilder insert(InsertEntries insert) throws ConditionFailedException {
+    Inode.Builder parent = unlockedDirectory(insert.getParent());
+    boolean mayBeLocked = locks.isAnyEntryBlocked(rows, fileSystem, insert.getParent());
+    long child = insert.getFirstInode();
+    for (NewEntry entry : insert.getEntriesList()) {
+      byte[] key = RowKeys.dentry(fileSystem, insert.getParent(), entry.getName().toByteArray());
+      if (mayBeLocked && locks.isBlocked(rows, key)) {
+        throw ConditionFailedException.locked();
+      }
+      if (parent.getEntries() > 0 && rows.get(key) != null) {
+        throw ConditionFailedException.conflict("the name is taken");
+      }
+      rows.put(key, Dentry.newBuilder().setChild(child++).setType(entry.getInode().getType()));
+    }
+    quotas.onEntryAdded(parent, insert.getTreesList());
+    touch(parent, insert.getEntriesCount(), 0);
+    return parent;
   }
 
   void remove(RemoveDentry remove) throws ConditionFailedException {

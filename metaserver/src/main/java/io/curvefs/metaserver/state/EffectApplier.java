@@ -21,7 +21,8 @@ final class EffectApplier {
   private final int fileSystem;
   private final TransactionLocks.LockCheck locks;
   private final DirectoryEffects directories;
-  private final InodeEffects inodes;
+  private final NewEntryEffects entries;
+private final InodeEffects inodes;
   private final TrashTable trash;
   private final DataEffects data;
   private final BlockEffects blocks;
@@ -52,7 +53,8 @@ final class EffectApplier {
     this.session = session;
     this.quotas = new QuotaEffects(rows, fileSystem, table, logIndex);
     this.directories = new DirectoryEffects(rows, fileSystem, table, trash, quotas, locks);
-    this.inodes = new InodeEffects(rows, fileSystem, table, trash);
+    this.entries = new NewEntryEffects(rows, fileSystem, table, directories, era);
+this.inodes = new InodeEffects(rows, fileSystem, table, trash);
     this.space = new SpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
     this.blocks = new BlockEffects(session, table, space, chunks, time);
@@ -72,7 +74,8 @@ final class EffectApplier {
     }
     switch (effect.getKindCase()) {
       case INSERT_DENTRY -> directories.insert(effect.getInsertDentry());
-      case REMOVE_DENTRY -> directories.remove(effect.getRemoveDentry());
+      case INSERT_ENTRIES -> entries.insert(effect.getInsertEntries());
+case REMOVE_DENTRY -> directories.remove(effect.getRemoveDentry());
       case REPLACE_DENTRY -> directories.replace(effect.getReplaceDentry());
       case REMOVE_DIRECTORY -> directories.removeDirectory(effect.getRemoveDirectory());
       case REPARENT -> directories.reparent(effect.getReparent());

@@ -174,21 +174,29 @@ final class InodeTable {
   }
 
   void insert(Inode inode) throws ConditionFailedException {
-    byte[] key = RowKeys.inode(fileSystem, inode.getId());
-    if (rows.get(key) != null) {
-      throw ConditionFailedException.conflict("inode " + inode.getId() + " is there");
-    }
-    rows.put(key, inode.toByteArray());
-    QuotaRows.count(rows, fileSystem, inode, 1);
-    Partition.Builder partition = partition(inode.getId());
-    partition
-        .setInodes(partition.getInodes() + 1)
-        .setNextInode(Math.max(partition.getNextInode(), inode.getId() + 1))
-        .setBytes(partition.getBytes() + lengthOf(inode));
-    put(inode.getId(), partition);
+    insert(List.of(inode));
   }
 
-  /** Removes the inode and its dependent rows. A file's data becomes garbage. */
+  /** Inserts inodes of one partition, in ascending order of their ids. */
+  void insert(List<Inode> inodes) throws ConditionFailedException {
+    long first = inodes.get(0).getId();
+    Partition.Builder partition = partition(first);
+    for (Inode inode : inodes) {
+      byte[] key = RowKeys.inode(fileSystem, inode.getId());
+      if (inode.getId() < partition.getNextInode() && rows.get(key) != null) {
+        throw ConditionFailedException.conflict("inode " + inode.getId() + " is there");
+      }
+      rows.put(key, inode.toByteArray());
+      QuotaRows.count(rows, fileSystem, inode, 1);
+      partition
+          .setInodes(partition.getInodes() + 1)
+          .setNextInode(Math.max(partition.getNextInode(), inode.getId() + 1))
+          .setBytes(partition.getBytes() + lengthOf(inode));
+    }
+    put(first, partition);
+  }
+
+/** Removes the inode and its dependent rows. A file's data becomes garbage. */
   void remove(Inode inode) throws ConditionFailedException {
     long id = inode.getId();
     if (inode.hasExtras()) {

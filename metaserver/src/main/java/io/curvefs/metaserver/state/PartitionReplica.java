@@ -159,6 +159,8 @@ public final class PartitionReplica implements LogEntryApplier<Outcome> {
     for (Effect effect : mutation.getEffectsList()) {
       if (effect.hasReserveBlocks()) {
         outcome.addAllReserved(effect.getReserveBlocks().getRangesList()).setNumber(index);
+      } else if (effect.hasInsertEntries()) {
+        outcome.setNumber(effect.getInsertEntries().getFirstInode());
       }
     }
     return outcome.build();

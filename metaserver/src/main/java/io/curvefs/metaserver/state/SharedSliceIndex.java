@@ -35,6 +35,13 @@ public final class SharedSliceIndex {
     return chunk.getShared() ? BlockSet.of(chunk.getExtentsList()).toSlices() : List.of();
   }
 
+  /** Adds the index rows of a chunk that had none. */
+  static void add(WriteSet rows, int fileSystem, long inode, ChunkOrBuilder chunk) {
+    for (Slice slice : slicesOf(chunk)) {
+      rows.put(RowKeys.sharedSlice(fileSystem, slice.getId(), inode), slice.toByteArray());
+    }
+  }
+
   /** Updates the index after a chunk has changed. */
   static void update(
       WriteSet rows, int fileSystem, long inode, Chunk before, ChunkOrBuilder after) {

@@ -111,6 +111,11 @@ public final class RowKeys {
     return key(XATTR, fileSystem, inode, name.length).put(name).array();
   }
 
+  /** Prefix of the xattrs of a file system. */
+  public static byte[] xattrs(int fileSystem) {
+    return table(XATTR, fileSystem);
+  }
+
   /** Prefix of the xattrs of an inode. */
   public static byte[] xattrs(int fileSystem, long inode) {
     return key(XATTR, fileSystem, inode, 0).array();

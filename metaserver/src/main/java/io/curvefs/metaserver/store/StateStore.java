@@ -175,9 +175,18 @@ public final class StateStore implements RowView, AutoCloseable {
    *     the store is closed or restored
    */
   public RowSnapshot snapshot() {
+    return snapshot(false);
+  }
+
+  /**
+   * Like {@link #snapshot()}.
+   *
+   * @param fillCache whether to cache the blocks that are read, as point lookups need
+   */
+  public RowSnapshot snapshot(boolean fillCache) {
     handleLock.readLock().lock();
     try {
-      return new RowSnapshot(db());
+      return new RowSnapshot(db(), fillCache);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -189,10 +198,10 @@ public final class StateStore implements RowView, AutoCloseable {
     private final Snapshot snapshot;
     private final ReadOptions options;
 
-    private RowSnapshot(RocksDB frozen) {
+    private RowSnapshot(RocksDB frozen, boolean fillCache) {
       this.frozen = frozen;
       this.snapshot = frozen.getSnapshot();
-      this.options = new ReadOptions().setSnapshot(snapshot).setFillCache(false);
+      this.options = new ReadOptions().setSnapshot(snapshot).setFillCache(fillCache);
     }
 
     private RocksDB requireSameDb() {

@@ -64,7 +64,8 @@ public class LocalPlanningContext implements PlanningContext {
     this.namespace = new NamespaceRows(group.rows(), fileSystem);
   }
 
-  final boolean isLocal(int partition) throws StatusException {
+  @Override
+public final boolean isLocal(int partition) throws StatusException {
     return placement.groupOf(fileSystem, partition).equals(group.id());
   }
 
@@ -117,6 +118,16 @@ public class LocalPlanningContext implements PlanningContext {
     return isLocal(partition)
         ? leadership.inodes().allocate(fileSystem, partition).value()
         : (long) partition << InodeId.PARTITION_SHIFT;
+  }
+
+  @Override
+  public long newInodes(int partition, int count) {
+    return leadership.inodes().allocate(fileSystem, partition, count).value();
+  }
+
+  @Override
+  public boolean hasEntry(InodeId parent, ByteString name) {
+    return namespace.dentry(parent, name) != null;
   }
 
   @Override

@@ -229,6 +229,22 @@ final class Machine {
     }
 
     @Override
+    public long newInodes(int partition, int count) {
+      nextInode[partition] += count;
+      return nextInode[partition] - count;
+    }
+
+    @Override
+    public boolean isLocal(int partition) {
+      return true;
+    }
+
+    @Override
+    public boolean hasEntry(InodeId parent, ByteString name) {
+      return dentry(parent, name) != null;
+    }
+
+    @Override
     public int choosePartition() {
       return nextPartition++ % partitions;
     }

@@ -373,6 +373,16 @@ final class FuseReplies {
       }
 
       @Override
+      public int gid() {
+        return caller.gid();
+      }
+
+      @Override
+      public int thread() {
+        return callerThread(request);
+      }
+
+      @Override
       public boolean isInGroup(int gid) {
         if (caller.gid() == gid) {
           return true;

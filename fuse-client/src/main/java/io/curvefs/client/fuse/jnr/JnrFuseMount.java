@@ -102,6 +102,13 @@ public final class JnrFuseMount {
       vfs.paths().track(new DentryInvalidator(libFuse, channel, vfs.root()));
     }
 
+    vfs.trees()
+        .setKernel(
+            new DentryInvalidator(libFuse, channel, vfs.root()),
+            inode ->
+                invalidateAttributes(
+                    inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value()));
+
     OpcodeShim newer = new OpcodeShim();
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()

@@ -1,0 +1,99 @@
+package io.curvefs.cli.tree;
+
+import io.curvefs.client.mount.TreeJobHandle;
+import java.util.concurrent.TimeUnit;
+import java.util.Map;
+import java.time.Duration;
+import io.curvefs.cli.support.InterruptibleRunner;
+import java.util.concurrent.CountDownLatch;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.client.text.FileNameCodec;
+import java.io.IOException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.nio.file.Path;
+
+/** Follows a tree job from its command, and stops the job when the command is interrupted. */
+public final class TreeJobRunner {
+  private static final long POLL_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(5);
+  private static final long POLL_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(50);
+
+  /** How long an interrupted command waits for the batches in flight. */
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
+
+  private TreeJobRunner() {}
+
+  /** Receives a job's progress on the thread that awaits it. */
+  public interface Listener {
+    void progressed(Map<String, Long> counts);
+
+    void skipped(TreeProblem problem);
+
+    /** Called after SIGINT or SIGTERM, when the job has stopped and before the process exits. */
+    default void interrupted(TreeStatus last) {}
+  }
+
+  /**
+   * Polls a job until it ends. On SIGINT or SIGTERM, cancels the job; the process then exits with
+   * the usual status of that signal, and this method does not return.
+   *
+   * @return the last status, which has the failure if there was one
+   */
+  public static TreeStatus await(TreeJobHandle job, Listener listener) throws IOException {
+    AtomicBoolean interrupted = new AtomicBoolean();
+    CountDownLatch ended = new CountDownLatch(1);
+    Thread hook = new Thread(() -> stop(job, interrupted, ended), "cancel");
+    Runtime.getRuntime().addShutdownHook(hook);
+    try {
+      TreeStatus last = poll(job, listener);
+      if (interrupted.get()) {
+        listener.interrupted(last);
+      }
+      return last;
+    } finally {
+      ended.countDown();
+      try {
+        Runtime.getRuntime().removeShutdownHook(hook);
+      } catch (IllegalStateException exiting) {
+        InterruptibleRunner.sleepUntil(System.nanoTime() + STOP_TIMEOUT.toNanos());
+      }
+    }
+  }
+
+  private static TreeStatus poll(TreeJobHandle job, Listener listener) throws IOException {
+    for (long pause = POLL_NANOS_MIN; ; pause = Math.min(POLL_NANOS_MAX, pause + pause / 4)) {
+      TreeStatus status = job.poll();
+      status.getSkippedList().forEach(listener::skipped);
+      listener.progressed(status.getCountsMap());
+      if (status.getDone()) {
+        return status;
+      }
+      if (status.getSkippedCount() == 0) {
+        InterruptibleRunner.sleepUntil(System.nanoTime() + pause);
+      }
+    }
+  }
+
+  private static void stop(TreeJobHandle job, AtomicBoolean interrupted, CountDownLatch ended) {
+    interrupted.set(true);
+    job.cancel();
+    try {
+      if (!ended.await(STOP_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)) {
+        System.err.println("curvefs: interrupted; the mount stops once its last requests end");
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /** Formats a problem as "PATH: reason", safe to print on a terminal. */
+  public static String describe(Path tree, TreeProblem problem) {
+    String below = FileNameCodec.of(problem.getPath().toByteArray());
+    return TerminalEscaper.escape(
+        FileNameCodec.of(tree)
+            + (below.isEmpty() ? "" : "/" + below)
+            + ": "
+            + TreeJobHandle.reason(problem));
+  }
+}

@@ -1,0 +1,138 @@
+package io.curvefs.client.meta;
+
+import com.google.protobuf.ByteString;
+import java.util.HashMap;
+import io.curvefs.error.ErrorCode;
+import java.util.Collection;
+import java.util.Map;
+import io.curvefs.proto.ListDirectory;
+import java.util.Collections;
+import java.util.concurrent.ConcurrentHashMap;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.GetContents;
+import io.curvefs.proto.InodeContents;
+import java.util.List;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ShareFiles;
+import io.curvefs.proto.ReadRequest;
+import java.util.ArrayList;
+import io.curvefs.proto.CreateBatch;
+import java.util.concurrent.Semaphore;
+import io.curvefs.error.StatusException;
+import org.jspecify.annotations.Nullable;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+
+/**
+ * Sends the batched requests of tree jobs. Reads take no leases and bypass the caches, so a large
+ * tree evicts nothing. Mutations are applied exactly once and require {@link
+ * MetaClient#supportsBatches}. Thread-safe.
+ */
+public final class BatchClient {
+  /**
+   * The entries and bytes that a sender should put in one batch. Other clients' changes wait while
+   * a Raft group applies a batch.
+   */
+  public static final int ENTRIES = 256;
+
+  public static final int BYTES = 512 << 10;
+
+  /** One batch is replicated while the previous one is applied. */
+  private static final int IN_FLIGHT_PER_GROUP = 2;
+
+  private static final int IDS_PER_REQUEST = 1024;
+
+  private final MetaClient meta;
+  private final NamespaceMutator mutator;
+  private final Map<GroupId, Semaphore> inFlight = new ConcurrentHashMap<>();
+
+  BatchClient(MetaClient meta, NamespaceMutator mutator) {
+    this.meta = meta;
+    this.mutator = mutator;
+  }
+
+  /**
+   * Creates all entries of a batch, or none. Does not enforce quotas.
+   *
+   * @return the id of the first entry, which the others follow consecutively; null if there is none
+   * @throws StatusException EEXIST if any name is taken
+   */
+  @CanIgnoreReturnValue
+  public @Nullable InodeId create(CreateBatch batch) throws StatusException {
+    MutationSender.MutationResult changed = null;
+    try {
+      changed =
+          send(new InodeId(batch.getParent()), MutateRequest.newBuilder().setCreateBatch(batch));
+      return batch.getEntriesCount() == 0 ? null : new InodeId(changed.reply().getNumber());
+    } finally {
+      mutator.created(batch, changed);
+    }
+  }
+
+  /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
+  public void share(List<ShareChunks> files) throws StatusException {
+    Map<GroupId, ShareFiles.Builder> byGroup = new HashMap<>();
+    for (ShareChunks file : files) {
+      byGroup
+          .computeIfAbsent(meta.groupOf(new InodeId(file.getInode())), g -> ShareFiles.newBuilder())
+          .addFiles(file);
+    }
+    for (ShareFiles.Builder share : byGroup.values()) {
+      send(
+          new InodeId(share.getFiles(0).getInode()),
+          MutateRequest.newBuilder().setShareFiles(share));
+    }
+  }
+
+  /** Sends a batch once its group has few enough in flight. Each wait ends with a request. */
+  @CanIgnoreReturnValue
+  MutationSender.MutationResult send(InodeId where, MutateRequest.Builder request)
+      throws StatusException {
+    Semaphore permits =
+        inFlight.computeIfAbsent(
+            meta.groupOf(where), group -> new Semaphore(IN_FLIGHT_PER_GROUP, true));
+    permits.acquireUninterruptibly();
+    try {
+      return meta.mutations().change(where, request);
+    } finally {
+      permits.release();
+    }
+  }
+
+  /**
+   * Lists the entries after a name. Those in the directory's group come with their inodes.
+   *
+   * @throws StatusException ENOENT if the directory no longer exists
+   */
+  public ReadReply list(InodeId directory, ByteString after, int max) throws StatusException {
+    ListDirectory.Builder list =
+        ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
+    return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list));
+  }
+
+  /** Reads the inodes that exist with their chunks, in no particular order. */
+  public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
+      throws StatusException {
+    List<InodeContents> found = new ArrayList<>(ids.size());
+    for (Map.Entry<GroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+      List<Long> left = group.getValue();
+      Collections.sort(left);
+      while (!left.isEmpty()) {
+        List<Long> some = left.subList(0, Math.min(left.size(), IDS_PER_REQUEST));
+        GetContents.Builder get = GetContents.newBuilder().addAllIds(some).setXattrs(xattrs);
+        ReadReply reply =
+            meta.read(group.getKey(), ReadRequest.newBuilder().setGetContents(get), 0);
+        if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
+          throw new StatusException(
+              ErrorCode.EIO,
+              reply.getIdsLookedAt() + " of " + some.size() + " inodes in the response");
+        }
+        found.addAll(reply.getContentsList());
+        left = left.subList(reply.getIdsLookedAt(), left.size());
+      }
+    }
+    return found;
+  }
+}

@@ -1,0 +1,182 @@
+package io.curvefs.client.mount;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+import io.curvefs.error.ErrorCode;
+import java.time.Duration;
+import java.nio.charset.StandardCharsets;
+import io.curvefs.proto.TreeProblem;
+import java.util.Arrays;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.libc.Errno;
+import java.util.concurrent.locks.LockSupport;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.runtime.libc.LibC;
+import java.io.IOException;
+import java.nio.file.Path;
+
+/**
+ * A command's handle to a tree job that runs in a mount. One thread may send input while another
+ * polls, and any thread may cancel.
+ */
+public final class TreeJobHandle implements AutoCloseable {
+  private static final int VALUE_BYTES_MAX = 64 << 10;
+  private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+  private static final long STOP_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
+
+  /** O_PATH and O_CLOEXEC. */
+  private static final int PATH_ONLY_FLAGS = 0x280000;
+
+  private static final int NOT_CONNECTED = 107;
+  private static final int CONNECTION_ABORTED = 103;
+  private static final LibC LIBC = LibC.INSTANCE;
+
+  private final Path directory;
+  private final int descriptor;
+
+  /** Leads to the directory even after it is renamed or removed. */
+  private final byte[] reference;
+
+  private final String id = UUID.randomUUID().toString();
+  private final byte[] statusBuffer = new byte[VALUE_BYTES_MAX];
+  private volatile boolean done;
+
+  private TreeJobHandle(Path directory, int descriptor) {
+    this.directory = directory;
+    this.descriptor = descriptor;
+    this.reference = FileNameCodec.bytes("/proc/self/fd/" + descriptor + "\0");
+  }
+
+  /**
+   * Starts a job.
+   *
+   * @param directory a directory in a CurveFS mount
+   */
+  public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
+    int descriptor = LIBC.open(cString(directory), PATH_ONLY_FLAGS, 0);
+    if (descriptor < 0) {
+      throw failure(directory, Errno.last());
+    }
+    TreeJobHandle job = new TreeJobHandle(directory, descriptor);
+    int errno = job.set(TreeJobs.START, request.toByteArray());
+    if (errno != 0) {
+      LIBC.close(descriptor);
+      throw failure(directory, errno);
+    }
+    return job;
+  }
+
+  /** Returns a ticket with which one request can name a file or directory of the same mount. */
+  public static String ticket(Path path) throws IOException {
+    byte[] value = new byte[256];
+    long length = LIBC.getxattr(cString(path), TreeJobs.TICKET, value, value.length);
+    if (length < 0) {
+      throw failure(path, Errno.last());
+    }
+    return new String(value, 0, (int) length, StandardCharsets.UTF_8);
+  }
+
+  /**
+   * Sends input, and blocks while the job has not consumed earlier input.
+   *
+   * @throws IOException also if the job has ended; its status has the reason
+   */
+  public void send(byte[] data, int offset, int length) throws IOException {
+    for (int at = offset, end = offset + length; at < end; at += VALUE_BYTES_MAX) {
+      sendMessage(Arrays.copyOfRange(data, at, Math.min(end, at + VALUE_BYTES_MAX)));
+    }
+  }
+
+  public void endInput() throws IOException {
+    sendMessage(new byte[0]);
+  }
+
+  private void sendMessage(byte[] message) throws IOException {
+    int errno;
+    while ((errno = set(TreeJobs.INPUT, message)) == ErrorCode.EAGAIN.code()) {
+      LockSupport.parkNanos(RETRY_NANOS);
+    }
+    if (errno != 0) {
+      throw failure(directory, errno);
+    }
+  }
+
+  /** Returns the job's progress. Must be called every few seconds, until the job is done. */
+  public TreeStatus poll() throws IOException {
+    long length = LIBC.getxattr(reference, TreeJobs.STATUS + id, statusBuffer, VALUE_BYTES_MAX);
+    if (length < 0) {
+      done = true;
+      throw failure(directory, Errno.last());
+    }
+    TreeStatus status = TreeStatus.parser().parseFrom(statusBuffer, 0, (int) length);
+    done = status.getDone();
+    return status;
+  }
+
+  /** Asks the job to stop after the batches that are in flight. */
+  public void cancel() {
+    if (!done) {
+      set(TreeJobs.CANCEL, new byte[0]); // on failure, the job or the mount has already ended
+    }
+  }
+
+  /** Returns the errno, or 0. */
+  @CanIgnoreReturnValue
+  private int set(String verb, byte[] value) {
+    return LIBC.setxattr(reference, verb + id, value, value.length, 0) == 0 ? 0 : Errno.last();
+  }
+
+  /** Returns the reason of a problem, without its path. */
+  public static String reason(TreeProblem problem) {
+    return problem.getDetail().isEmpty() ? reason(problem.getErrno()) : problem.getDetail();
+  }
+
+  private static String reason(int errno) {
+    return switch (errno) {
+      case Errno.EACCES, Errno.EPERM -> "permission denied";
+      case Errno.ENOENT -> "does not exist";
+      case Errno.EINTR -> "interrupted";
+case Errno.EEXIST -> "already exists";
+      default -> Errno.text(errno);
+    };
+  }
+
+  private static IOException failure(Path path, int errno) {
+    String name = FileNameCodec.of(path);
+    if (errno == ErrorCode.EBADF.code()) {
+      return new IOException("the job in the mount of " + name + " has ended");
+    }
+    return new IOException(
+        switch (errno) {
+          case Errno.EOPNOTSUPP, Errno.ENODATA ->
+              "the mount of " + name + " runs an older version: remount it with this version";
+          case NOT_CONNECTED, CONNECTION_ABORTED ->
+              "the mount process of " + name + " has ended: unmount it and mount it again";
+          case Errno.EBUSY ->
+              "the mount of " + name + " is running too many tree commands: try again later";
+          default -> name + ": " + reason(errno);
+        });
+  }
+
+  private static byte[] cString(Path path) {
+    return FileNameCodec.bytes(FileNameCodec.of(path) + "\0");
+  }
+
+  /** Cancels the job unless it is done, and waits for it to stop. */
+  @Override
+  public void close() throws IOException {
+    try {
+      cancel();
+      long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
+      while (!done && !poll().getDone() && System.nanoTime() - deadline < 0) {
+        LockSupport.parkNanos(STOP_POLL_NANOS);
+      }
+    } finally {
+      LIBC.close(descriptor);
+    }
+  }
+}

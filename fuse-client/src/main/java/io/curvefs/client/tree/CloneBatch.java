@@ -1,0 +1,339 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import java.util.HashMap;
+import io.curvefs.error.ErrorCode;
+import java.util.Map;
+import io.curvefs.client.meta.BatchClient;
+import java.util.Objects;
+import java.util.stream.Stream;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
+import java.util.List;
+import java.util.ArrayList;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.NewEntry;
+import java.io.IOException;
+import io.curvefs.error.StatusException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Clones some entries of one directory, other than subdirectories. It reads the sources, marks
+ * their chunks as shared, creates the copies, and reads the sources again. The objects are known
+ * not to have been deleted in between only if the source still references them; any other copy is
+ * removed and retried. Single use.
+ */
+final class CloneBatch {
+  private static final int ATTEMPTS_MAX = 10;
+  private static final String KEEPS_CHANGING = "it is being overwritten: clone it again later";
+
+  private final TreeServices mount;
+  private final BatchClient batches;
+  private final TreeJobContext job;
+  private final HardLinkTable hardLinks;
+  private final int defaultGroup;
+  private final CloneDirectory directory;
+  private final List<BatchEntry> entries = new ArrayList<>();
+
+  /** Additional names of files that this or another batch clones. */
+  private final List<BatchEntry> links = new ArrayList<>();
+
+  /** Whether the last change to the directory set its attributes. */
+  private boolean directoryIsFinal;
+
+  private static final class BatchEntry {
+    final ByteString name;
+    final InodeId source;
+
+    /** The inode that has this name in the destination. */
+    @Nullable InodeId copy;
+
+    HardLinkTable.@Nullable LinkClaim claim;
+
+    BatchEntry(ByteString name, InodeId source, @Nullable InodeId copy) {
+      this.name = name;
+      this.source = source;
+      this.copy = copy;
+    }
+  }
+
+  private record PlannedCopy(BatchEntry entry, CloneTemplate template) {}
+
+  /**
+   * Creates an empty batch.
+   *
+   * @param defaultGroup see {@link TreeCaller#groupIn}
+   */
+  CloneBatch(
+      TreeServices mount,
+      TreeJobContext job,
+      HardLinkTable hardLinks,
+      int defaultGroup,
+      CloneDirectory directory) {
+    this.mount = mount;
+    this.batches = mount.namespace().batches();
+    this.job = job;
+    this.hardLinks = hardLinks;
+    this.defaultGroup = defaultGroup;
+    this.directory = directory;
+  }
+
+  /**
+   * Adds an entry.
+   *
+   * @param earlierCopy what an earlier run left under this name; kept if it is still a true copy
+   */
+  void add(ByteString name, InodeId source, @Nullable InodeId earlierCopy) {
+    entries.add(new BatchEntry(name, source, earlierCopy));
+  }
+
+  /**
+   * Clones the entries.
+   *
+   * @param attributes if not null, the directory gets these attributes afterwards
+   */
+  void run(@Nullable NewEntry attributes) throws IOException {
+    try {
+      List<BatchEntry> pending = entries;
+      for (int attempt = 0; attempt < ATTEMPTS_MAX && !pending.isEmpty(); attempt++) {
+        job.checkCancelled();
+        List<PlannedCopy> copies = plan(pending);
+        share(copies);
+        pending = verify(create(keepEarlierCopies(copies), attributes));
+      }
+      pending.forEach(entry -> skip(entry, ErrorCode.EAGAIN, KEEPS_CHANGING));
+    } finally {
+      entries.forEach(entry -> publish(entry, null));
+    }
+    // Only now: another batch may be waiting for a file of this one.
+    for (BatchEntry link : links) {
+      link(link);
+    }
+    if (attributes != null && !directoryIsFinal) {
+      batches.create(newBatch().setDirectory(attributes).build());
+    }
+  }
+
+  private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs) throws StatusException {
+    Map<Long, InodeContents> byId = new HashMap<>(2 * ids.size());
+    batches.contents(ids, xattrs).forEach(found -> byId.put(found.getInode().getId(), found));
+    return byId;
+  }
+
+  /** Reads the sources, and sets aside those that are skipped or linked. */
+  private List<PlannedCopy> plan(List<BatchEntry> pending) throws IOException {
+    List<InodeId> ids = new ArrayList<>(pending.size());
+    for (BatchEntry entry : pending) {
+      mount.vfs().trees().drain(entry.source); // only committed data can be shared
+      ids.add(entry.source);
+    }
+    Map<Long, InodeContents> sources = read(ids, true);
+    List<PlannedCopy> copies = new ArrayList<>(pending.size());
+    for (BatchEntry entry : pending) {
+      InodeContents source = sources.get(entry.source.value());
+      if (source == null || source.getInode().getNlink() == 0) {
+        skip(entry, ErrorCode.ENOENT, "");
+      } else if (!mayClone(source.getInode())) {
+        skip(entry, ErrorCode.EACCES, "");
+      } else if (isAdditionalName(entry, source.getInode())) {
+        links.add(entry);
+      } else {
+        copies.add(
+            new PlannedCopy(
+                entry, CloneTemplate.of(entry.name, source, job.caller(), defaultGroup)));
+      }
+    }
+    return copies;
+  }
+
+  private boolean mayClone(Inode source) {
+    return switch (source.getType()) {
+      case REGULAR -> job.caller().may(source, TreeCaller.READ);
+      case CHARACTER_DEVICE, BLOCK_DEVICE -> job.caller().mayMakeDevices();
+      case SYMLINK, FIFO, SOCKET -> true;
+      case DIRECTORY, FILE_TYPE_UNKNOWN, UNRECOGNIZED -> false;
+    };
+  }
+
+  private boolean isAdditionalName(BatchEntry entry, Inode source) {
+    if (entry.claim == null && source.getNlink() > 1) {
+      entry.claim = hardLinks.claim(source);
+    }
+    return entry.claim != null && !entry.claim.isFirst();
+  }
+
+  private void share(List<PlannedCopy> copies) throws StatusException {
+    List<ShareChunks> unshared = new ArrayList<>();
+    for (PlannedCopy copy : copies) {
+      ShareChunks.Builder share = ShareChunks.newBuilder().setInode(copy.entry.source.value());
+      for (IndexedChunk chunk : copy.template.source().getChunksList()) {
+        if (!chunk.getChunk().getShared()) {
+          share.addIndexes(chunk.getIndex());
+        }
+      }
+      if (share.getIndexesCount() > 0) {
+        unshared.add(share.build());
+      }
+    }
+    batches.share(unshared);
+  }
+
+  /**
+   * Keeps the copies of an earlier run that match their sources, and removes the others. That run
+   * may have ended before it could verify or complete them.
+   *
+   * @return the copies to create
+   */
+  private List<PlannedCopy> keepEarlierCopies(List<PlannedCopy> copies) throws StatusException {
+    if (!directory.resumed()) {
+      return copies;
+    }
+    Map<Long, InodeContents> earlier =
+        read(copies.stream().flatMap(copy -> Stream.ofNullable(copy.entry.copy)).toList(), true);
+    List<PlannedCopy> missing = new ArrayList<>();
+    for (PlannedCopy copy : copies) {
+      InodeContents found = copy.entry.copy == null ? null : earlier.get(copy.entry.copy.value());
+      if (found != null && copy.template.matches(found)) {
+        done(copy, found.getInode().getLength());
+      } else {
+        removeCopy(copy.entry);
+        missing.add(copy);
+      }
+    }
+    return missing;
+  }
+
+  private CreateBatch.Builder newBatch() {
+    return CreateBatch.newBuilder().setParent(directory.id().value());
+  }
+
+  /** Creates the copies in as few requests as their size allows, and returns them. */
+  private List<PlannedCopy> create(List<PlannedCopy> copies, @Nullable NewEntry attributes)
+      throws StatusException {
+    for (int first = 0, end = 0; first < copies.size(); first = end) {
+      CreateBatch.Builder batch = newBatch();
+      for (int bytes = 0; end < copies.size() && bytes < BatchClient.BYTES; end++) {
+        NewEntry entry = LargeInodeCloner.initialEntry(copies.get(end).template);
+        bytes += entry.getSerializedSize();
+        batch.addEntries(entry);
+      }
+      if (attributes != null && end == copies.size() && links.isEmpty()) {
+        batch.setDirectory(attributes);
+      }
+      long id = Objects.requireNonNull(mount.vfs().trees().create(batch.build())).value();
+      directoryIsFinal = batch.hasDirectory();
+      for (PlannedCopy copy : copies.subList(first, end)) {
+        copy.entry.copy = new InodeId(id++);
+      }
+    }
+    return copies;
+  }
+
+  /**
+   * Removes the copies whose objects may have been deleted, and completes the others.
+   *
+   * @return the entries to retry
+   */
+  private List<BatchEntry> verify(List<PlannedCopy> copies) throws IOException {
+    List<InodeId> withData = new ArrayList<>(copies.size());
+    for (PlannedCopy copy : copies) {
+      if (copy.template.entry().getChunksCount() > 0) {
+        withData.add(copy.entry.source);
+      }
+    }
+    Map<Long, InodeContents> sources = read(withData, false);
+    List<BatchEntry> retry = new ArrayList<>();
+    List<PlannedCopy> incomplete = new ArrayList<>();
+    for (PlannedCopy copy : copies) {
+      InodeContents source =
+          sources.getOrDefault(copy.entry.source.value(), InodeContents.getDefaultInstance());
+      if (!copy.template.isBackedBy(source)) {
+        removeCopy(copy.entry);
+        retry.add(copy.entry);
+      } else if (copy.template.isComplete()) {
+        done(copy, copy.template.entry().getInode().getLength());
+      } else {
+        incomplete.add(copy);
+      }
+    }
+    TaskGroup tasks = job.newGroup();
+    for (PlannedCopy copy : incomplete) {
+      tasks.run(() -> complete(copy));
+    }
+    if (!incomplete.isEmpty()) {
+      tasks.join();
+    }
+    return retry;
+  }
+
+  /** Adds what did not fit in the batch. Removes the copy if that fails. */
+  private void complete(PlannedCopy copy) throws IOException {
+    LargeInodeCloner cloner = new LargeInodeCloner(mount, job);
+    InodeId id = Objects.requireNonNull(copy.entry.copy);
+    try {
+      cloner.copyXattrs(copy.template, id);
+      done(
+          copy,
+          copy.template.source().getChunksOmitted()
+              ? cloner.cloneData(copy.template, id)
+              : copy.template.entry().getInode().getLength());
+    } catch (StatusException e) {
+      removeCopy(copy.entry);
+      if (e.errorCode() == ErrorCode.ENOENT) {
+        skip(copy.entry, ErrorCode.ENOENT, "");
+      } else if (e.errorCode() == ErrorCode.EOPNOTSUPP) {
+        skip(copy.entry, ErrorCode.EAGAIN, KEEPS_CHANGING);
+      } else {
+        throw e;
+      }
+    }
+  }
+
+  private void link(BatchEntry entry) throws StatusException {
+    InodeId target = job.newGroup().await(Objects.requireNonNull(entry.claim).file().copy);
+    job.checkCancelled();
+    removeCopy(entry);
+    if (target == null) {
+      skip(entry, ErrorCode.EAGAIN, "another name of this file was skipped");
+      return;
+    }
+    directoryIsFinal = false;
+    mount.namespace().mutator().link(target, directory.id(), entry.name);
+    job.count(CloneCounts.OTHERS, 1);
+  }
+
+  private void removeCopy(BatchEntry entry) throws StatusException {
+    if (entry.copy != null) {
+      directoryIsFinal = false;
+      mount.namespace().mutator().unlink(directory.id(), entry.name);
+      mount.vfs().trees().invalidateKernelEntry(directory.id(), entry.name);
+      entry.copy = null;
+    }
+  }
+
+  private void done(PlannedCopy copy, long length) {
+    if (copy.template.entry().getInode().getType() == FileType.REGULAR) {
+      job.count(CloneCounts.FILES, 1);
+      job.count(CloneCounts.BYTES, length);
+    } else {
+      job.count(CloneCounts.OTHERS, 1);
+    }
+    copy.template.countLosses(job);
+    publish(copy.entry, copy.entry.copy);
+  }
+
+  /** Tells the other names of a file its copy. Only the first call has an effect. */
+  private static void publish(BatchEntry entry, @Nullable InodeId copy) {
+    if (entry.claim != null && entry.claim.isFirst()) {
+      entry.claim.file().copy.complete(copy);
+    }
+  }
+
+  private void skip(BatchEntry entry, ErrorCode code, String detail) {
+    job.skip(directory.pathOf(entry.name), code, detail);
+  }
+}

@@ -1,0 +1,92 @@
+package io.curvefs.client.tree;
+
+import io.curvefs.id.InodeId;
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.SetRights;
+import io.curvefs.proto.NewEntry;
+import java.io.IOException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.proto.Inode;
+
+/** Copies the chunks and extended attributes that are too many for a batch. Thread-safe. */
+record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
+  /** How often a range is retried because its source was overwritten or compacted. */
+  private static final int ATTEMPTS_MAX = 10;
+
+  private static final int OWNER_ONLY = 0600;
+
+  /** Returns the entry with which a file starts: empty and private if its data follows later. */
+  static NewEntry initialEntry(CloneTemplate template) {
+    if (!template.source().getChunksOmitted()) {
+      return template.entry();
+    }
+    NewEntry.Builder empty = template.entry().toBuilder();
+    empty.getInodeBuilder().setLength(0).setMode(OWNER_ONLY);
+    return empty.build();
+  }
+
+  /**
+   * Clones the data into an empty copy, then sets the attributes that writing would clear.
+   *
+   * @return the length of the copy
+   * @throws StatusException ENOENT if the source was deleted; EOPNOTSUPP if it keeps changing
+   */
+  long cloneData(CloneTemplate template, InodeId copy) throws IOException {
+    InodeId source = new InodeId(template.source().getInode().getId());
+    long length = 0;
+    int attempts = 0;
+    for (long cloned = -1; cloned != 0; ) {
+      job.checkCancelled();
+      try {
+        cloned = mount.vfs().trees().cloneRange(source, copy, length);
+        length += cloned;
+        attempts = 0;
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.EOPNOTSUPP || ++attempts == ATTEMPTS_MAX) {
+          throw e;
+        }
+      }
+    }
+    Inode inode = template.entry().getInode();
+    ByteString capability = inode.getExtras().getCapability();
+    if (!capability.isEmpty()) {
+      mount
+          .namespace()
+          .setAcl(SetRights.newBuilder().setInode(copy.value()).setCapability(capability));
+    }
+    mount
+        .namespace()
+        .setAttributes(
+            SetAttributes.newBuilder()
+                .setInode(copy.value())
+                .setMode(inode.getMode())
+                .setMtime(inode.getMtime()));
+    return length;
+  }
+
+  /** Copies the extended attributes one at a time, if the template omits them. */
+  void copyXattrs(CloneTemplate template, InodeId copy) throws StatusException {
+    if (!template.source().getXattrsOmitted()) {
+      return;
+    }
+    Inode original = template.source().getInode();
+    InodeId source = new InodeId(original.getId());
+    MetaClient meta = mount.namespace().meta();
+    for (ByteString name : meta.xattrNames(source)) {
+      try {
+        if (CloneTemplate.mayCopy(job.caller(), original, name)) {
+          SetXattr.Builder set = SetXattr.newBuilder().setInode(copy.value()).setName(name);
+          mount.namespace().setXattr(set.setValue(meta.xattr(source, name)));
+        }
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.ENODATA) { // otherwise it was just removed
+          throw e;
+        }
+      }
+    }
+  }
+}

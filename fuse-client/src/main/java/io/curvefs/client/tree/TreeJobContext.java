@@ -1,0 +1,215 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import java.util.function.BooleanSupplier;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import io.curvefs.error.ErrorCode;
+import java.util.Map;
+import com.google.protobuf.CodedOutputStream;
+import java.util.concurrent.atomic.LongAdder;
+import io.curvefs.proto.TreeProblem;
+import java.util.concurrent.ConcurrentHashMap;
+import io.curvefs.proto.TreeStatus;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.atomic.AtomicReference;
+import io.curvefs.id.InodeId;
+import java.util.Queue;
+import org.slf4j.LoggerFactory;
+import java.io.IOException;
+import java.util.concurrent.Semaphore;
+import io.curvefs.error.StatusException;
+import org.slf4j.Logger;
+import java.io.InputStream;
+import org.jspecify.annotations.Nullable;
+
+/** The state of one job: its caller, workers, progress and cancellation. Thread-safe. */
+public final class TreeJobContext {
+  /** The count of skipped entries. It includes those whose reports were dropped. */
+  public static final String SKIPPED = "skipped";
+
+  /** Jobs recurse once per directory level. The stack is only reserved until it is used. */
+  static final long STACK_BYTES = 32 << 20;
+
+  private static final Logger log = LoggerFactory.getLogger(TreeJobContext.class);
+
+  /** Further reports are dropped until the command has fetched some. */
+  private static final int UNREPORTED_MAX = 10_000;
+
+  /** With one more report, a status still fits in the 64 KiB of an extended attribute. */
+  private static final int STATUS_BYTES = 40 << 10;
+
+  private static final int PATH_BYTES_MAX = 4096;
+
+  private final TreeCaller caller;
+  private final InodeId directory;
+  private final BooleanSupplier isAbandoned;
+  private final Semaphore spareWorkers;
+  private final ExecutorService threads = Executors.newCachedThreadPool(TreeJobContext::newThread);
+  private final TreeJobInput input = new TreeJobInput(this);
+  private final Map<String, LongAdder> counts = new ConcurrentHashMap<>();
+  private final Queue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
+  private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
+  private volatile boolean cancelled;
+private volatile boolean done;
+
+  /**
+   * Creates the context of a job that no command polls.
+   *
+   * @param threads the number of tasks that may run at once
+   */
+  public TreeJobContext(TreeCaller caller, InodeId directory, int threads) {
+    this(caller, directory, threads, () -> false);
+  }
+
+  TreeJobContext(TreeCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
+    this.caller = caller;
+    this.directory = directory;
+    this.isAbandoned = isAbandoned;
+    this.spareWorkers = new Semaphore(threads - 1, true);
+  }
+
+  static Thread newThread(Runnable work) {
+    Thread thread = new Thread(null, work, "tree-job", STACK_BYTES);
+    thread.setDaemon(true);
+    return thread;
+  }
+
+  /**
+   * Runs the job on this thread, and returns when all its tasks have ended. Call it once.
+   *
+   * @throws TreeJobException the first failure; EINTR if the job was cancelled
+   */
+  public void run(TreeJob job) throws TreeJobException {
+    try {
+      job.run(this);
+    } catch (IOException | RuntimeException | Error e) {
+      fail(e);
+    }
+    spareWorkers.release(); // tasks that outlive a failed job may be waiting to continue
+    threads.shutdown();
+    try {
+      // Each task ends with its current request, which has a timeout.
+      threads.awaitTermination(Long.MAX_VALUE, TimeUnit.NANOSECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      fail(new StatusException(ErrorCode.EINTR));
+}
+done = true;
+TreeJobException failed = failure.get();
+if (failed != null) {
+      throw failed;
+    }
+  }
+
+  public TreeCaller caller() {
+    return caller;
+  }
+
+  /** The inode on which the job was started. The caller can reach it; nothing else is checked. */
+  public InodeId directory() {
+    return directory;
+  }
+
+  /** The bytes that the command sends. For one thread at a time. */
+  public InputStream input() {
+    return input;
+  }
+
+  /** See {@link TreeJobInput#offer}. */
+  boolean offerInput(ByteString message) {
+    return input.offer(message);
+  }
+
+  public TaskGroup newGroup() {
+    return new TaskGroup(this, threads, spareWorkers);
+  }
+
+  /** Adds to a counter that the command displays. */
+  public void count(String name, long delta) {
+    counts.computeIfAbsent(name, absent -> new LongAdder()).add(delta);
+  }
+
+  /**
+   * Reports an entry that the job leaves out.
+   *
+   * @param detail empty if the error code says everything
+   */
+  public void skip(ByteString path, ErrorCode code, String detail) {
+    count(SKIPPED, 1);
+    unreported.offer(shortened(new TreeJobException(path, code, detail).problem()));
+  }
+
+  private static TreeProblem shortened(TreeProblem problem) {
+    ByteString path = problem.getPath();
+    String detail = problem.getDetail();
+    return problem.toBuilder()
+        .setPath(path.substring(0, Math.min(path.size(), PATH_BYTES_MAX)))
+        .setDetail(detail.substring(0, Math.min(detail.length(), PATH_BYTES_MAX / 2)))
+        .build();
+  }
+
+  /**
+   * Ends the calling task if the job is to stop. Call it between batches.
+   *
+   * @throws StatusException EINTR if the job was cancelled or any of its tasks has failed
+   */
+  public void checkCancelled() throws StatusException {
+    if (!cancelled && isAbandoned.getAsBoolean()) {
+cancel();
+}
+if (cancelled || failure.get() != null) {
+throw new StatusException(ErrorCode.EINTR);
+    }
+  }
+
+  /** Makes the job stop after the batches that are in flight. */
+  public void cancel() {
+    cancelled = true;
+}
+
+void fail(Throwable cause) {
+    TreeJobException described;
+    if (cause instanceof TreeJobException known) {
+      described = known;
+    } else if (cause instanceof StatusException status) {
+      described = new TreeJobException(ByteString.EMPTY, status);
+    } else if (cause instanceof IOException) {
+      described =
+          new TreeJobException(ByteString.EMPTY, ErrorCode.EIO, String.valueOf(cause.getMessage()));
+    } else {
+      if (failure.get() == null) {
+        log.error("a tree job failed: internal error", cause);
+      }
+      described =
+          new TreeJobException(
+              ByteString.EMPTY, ErrorCode.INTERNAL, "internal error in the mount: see its log");
+    }
+    failure.compareAndSet(null, described);
+  }
+
+  boolean isDone() {
+    return done;
+  }
+
+  /** Returns the progress, and the skipped entries that no earlier call has returned. */
+  public TreeStatus status() {
+    boolean ended = done;
+    TreeStatus.Builder status = TreeStatus.newBuilder();
+    counts.forEach((name, count) -> status.putCounts(name, count.sum()));
+    for (int bytes = 0; bytes < STATUS_BYTES; ) {
+      TreeProblem next = unreported.poll();
+      if (next == null) {
+        TreeJobException failed = failure.get();
+        if (ended && failed != null) {
+          status.setFailure(shortened(failed.problem()));
+        }
+        return status.setDone(ended).build();
+      }
+      status.addSkipped(next);
+      bytes += CodedOutputStream.computeMessageSize(TreeStatus.SKIPPED_FIELD_NUMBER, next);
+    }
+    return status.build();
+  }
+}

@@ -1,0 +1,79 @@
+package io.curvefs.client.tree;
+
+import java.util.concurrent.BlockingQueue;
+import com.google.protobuf.ByteString;
+import java.io.IOException;
+import java.util.concurrent.TimeUnit;
+import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCode;
+import java.nio.ByteBuffer;
+import java.io.InputStream;
+import java.util.concurrent.ArrayBlockingQueue;
+
+/** The bytes that a command sends to its job. Thread-safe, with one reader. */
+final class TreeJobInput extends InputStream {
+  /** Each message has at most 64 KiB. */
+  private static final int MESSAGES_MAX = 64;
+
+  private static final int POLL_MILLIS = 100;
+
+  private final TreeJobContext job;
+  private final BlockingQueue<ByteString> messages = new ArrayBlockingQueue<>(MESSAGES_MAX);
+  private ByteBuffer current = ByteBuffer.allocate(0);
+  private boolean ended;
+
+  TreeJobInput(TreeJobContext job) {
+    this.job = job;
+  }
+
+  /**
+   * Appends a message. An empty one ends the input.
+   *
+   * @return false if the buffer is full
+   */
+  boolean offer(ByteString message) {
+    return messages.offer(message);
+  }
+
+  @Override
+  public int read() throws IOException {
+    return fill() ? Byte.toUnsignedInt(current.get()) : -1;
+  }
+
+  @Override
+  public int read(byte[] into, int offset, int length) throws IOException {
+    if (length == 0) {
+      return 0;
+    }
+    if (!fill()) {
+      return -1;
+    }
+    int count = Math.min(length, current.remaining());
+    current.get(into, offset, count);
+    return count;
+  }
+
+  @Override
+  public int available() {
+    ByteString next = messages.peek();
+    return current.remaining() + (next == null ? 0 : next.size());
+  }
+
+  /** Waits for bytes, and returns false at the end of the input. */
+  private boolean fill() throws IOException {
+    while (!current.hasRemaining() && !ended) {
+      job.checkCancelled();
+      try {
+        ByteString next = messages.poll(POLL_MILLIS, TimeUnit.MILLISECONDS);
+        if (next != null) {
+          current = next.asReadOnlyByteBuffer();
+          ended = next.isEmpty();
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new StatusException(ErrorCode.EINTR);
+      }
+    }
+    return !ended;
+  }
+}

@@ -1,0 +1,225 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import java.util.UUID;
+import com.github.benmanes.caffeine.cache.Cache;
+import java.util.concurrent.TimeUnit;
+import io.curvefs.error.ErrorCode;
+import java.util.Map;
+import java.time.Duration;
+import java.util.concurrent.ConcurrentHashMap;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.id.InodeId;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import org.slf4j.LoggerFactory;
+import io.curvefs.error.StatusException;
+import org.slf4j.Logger;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs the tree jobs of a mount, which commands control through extended attributes. The command
+ * chooses a random job id and appends it to each attribute's name. Thread-safe.
+ */
+public final class TreeJobs implements ControlAttributes, AutoCloseable {
+  /** Set on a directory, to a {@code TreeRequest}. */
+  public static final String START = TREE_PREFIX + "start.";
+
+  /** Set to the job's next input, or to nothing at its end. Fails with EAGAIN while it is full. */
+  public static final String INPUT = TREE_PREFIX + "input.";
+
+  /** Set to anything. */
+  public static final String CANCEL = TREE_PREFIX + "cancel.";
+
+  /** Returns a {@code TreeStatus}. The job is forgotten once that says it is done. */
+  public static final String STATUS = TREE_PREFIX + "status.";
+
+  /**
+   * Returns a ticket for the inode, with which a request can name it. An inode number would not
+   * prove that the caller may search the directories above it.
+   */
+  public static final String TICKET = TREE_PREFIX + "ticket";
+
+  public static final int THREADS_MAX = 256;
+
+  private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
+  private static final int JOBS_MAX = 256;
+  private static final int TICKETS_MAX = 10_000;
+
+  /** A job whose command has not been heard from for this long is cancelled. */
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(30);
+
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
+
+  private final boolean readOnly;
+  private final boolean acls;
+  private final Map<String, RunningJob> jobs = new ConcurrentHashMap<>();
+  private final Cache<String, InodeId> tickets =
+      Caffeine.newBuilder().maximumSize(TICKETS_MAX).expireAfterWrite(POLL_TIMEOUT).build();
+  private volatile @Nullable TreeServices services;
+
+  private static final class RunningJob {
+    final CallerProcess caller;
+    final TreeJobContext context;
+    final Thread thread;
+    volatile long lastPoll = System.nanoTime();
+    private volatile long nextCheck = lastPoll;
+
+    RunningJob(CallerProcess caller, InodeId directory, int threads, TreeJob job) {
+      this.caller = caller;
+      this.context =
+          new TreeJobContext(caller.credentials(), directory, threads, this::isAbandoned);
+      this.thread = TreeJobContext.newThread(() -> run(job));
+    }
+
+    private void run(TreeJob job) {
+      try {
+        context.run(job);
+      } catch (TreeJobException e) {
+        log.info("a tree job of user {} ended: {}", caller.credentials().uid(), e.getMessage());
+      }
+    }
+
+    /** Reads /proc at most ten times a second. */
+    boolean isAbandoned() {
+      long now = System.nanoTime();
+      if (now - nextCheck < 0) {
+        return false;
+      }
+      nextCheck = now + TimeUnit.MILLISECONDS.toNanos(100);
+      return now - lastPoll > POLL_TIMEOUT.toNanos() || caller.hasExited();
+    }
+  }
+
+  /**
+   * Creates the registry, which rejects jobs until {@link #serve} is called.
+   *
+   * @param acls whether the mount enforces ACLs
+   */
+  public TreeJobs(boolean readOnly, boolean acls) {
+    this.readOnly = readOnly;
+    this.acls = acls;
+  }
+
+  public void serve(TreeServices mount) {
+    services = mount;
+  }
+
+  private TreeJob create(TreeRequest request, TreeServices mount) throws StatusException {
+    return switch (request.getKindCase()) {
+      case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
+      case KIND_NOT_SET -> throw new StatusException(ErrorCode.EOPNOTSUPP);
+    };
+  }
+
+  private InodeId redeem(String ticket) throws StatusException {
+    InodeId inode = tickets.asMap().remove(ticket);
+    if (inode == null) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    return inode;
+  }
+
+  @Override
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws StatusException {
+    if (name.equals(TICKET)) {
+      String ticket = UUID.randomUUID().toString();
+      tickets.put(ticket, inode);
+      return ByteString.copyFromUtf8(ticket);
+    }
+    if (!name.startsWith(STATUS)) {
+      return null;
+    }
+    String id = name.substring(STATUS.length());
+    TreeStatus status = find(caller, id).status();
+    if (status.getDone()) {
+      jobs.remove(id);
+    }
+    return status.toByteString();
+  }
+
+  /** Never blocks, because the kernel holds the inode's lock during the call. */
+  @Override
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws StatusException {
+    if (name.startsWith(START)) {
+      start(caller, inode, name.substring(START.length()), value);
+    } else if (name.startsWith(CANCEL)) {
+      find(caller, name.substring(CANCEL.length())).cancel();
+    } else if (name.startsWith(INPUT)) {
+      TreeJobContext job = find(caller, name.substring(INPUT.length()));
+      if (job.isDone()) {
+        throw new StatusException(ErrorCode.EBADF);
+      }
+      if (!job.offerInput(value)) {
+        throw new StatusException(ErrorCode.EAGAIN);
+      }
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  private TreeJobContext find(CallerCredentials caller, String id) throws StatusException {
+    RunningJob job = jobs.get(id);
+    if (job == null || job.caller.credentials().uid() != caller.uid()) {
+      throw new StatusException(ErrorCode.EBADF);
+    }
+    job.lastPoll = System.nanoTime();
+    return job.context;
+  }
+
+  private void start(CallerCredentials caller, InodeId directory, String id, ByteString value)
+      throws StatusException {
+    if (readOnly) {
+      throw new StatusException(ErrorCode.EROFS);
+    }
+    TreeRequest request;
+    try {
+      request = TreeRequest.parseFrom(value);
+    } catch (InvalidProtocolBufferException e) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    jobs.values().removeIf(job -> job.context.isDone() && job.isAbandoned());
+    TreeServices mount = services;
+    if (mount == null || jobs.size() >= JOBS_MAX) {
+      throw new StatusException(ErrorCode.EBUSY);
+    }
+    TreeJob work =
+        mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
+    RunningJob job =
+        new RunningJob(CallerProcess.of(caller, acls), directory, request.getThreads(), work);
+    if (jobs.putIfAbsent(id, job) != null) {
+      throw new StatusException(ErrorCode.EEXIST);
+    }
+    job.thread.start();
+  }
+
+  private static void reject(TreeJobContext job) throws StatusException {
+    throw new StatusException(
+        ErrorCode.EOPNOTSUPP,
+        "some metaservers run an earlier version, which does not support this command:"
+            + " upgrade all of them");
+  }
+
+  /** Cancels all jobs, and waits for their batches in flight. */
+  @Override
+  public void close() {
+    services = null;
+    jobs.values().forEach(job -> job.context.cancel());
+    long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
+    try {
+      for (RunningJob job : jobs.values()) {
+        TimeUnit.NANOSECONDS.timedJoin(job.thread, deadline - System.nanoTime());
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+}

@@ -1,0 +1,99 @@
+package io.curvefs.client.vfs;
+
+import org.jspecify.annotations.Nullable;
+import com.google.protobuf.ByteString;
+import io.curvefs.posix.UsageAccounting;
+import io.curvefs.slice.ChunkLayout;
+import java.util.function.Consumer;
+import io.curvefs.id.InodeId;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.NewEntry;
+import java.io.IOException;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.Inode;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+
+/**
+ * Gives tree jobs access to the state that system calls maintain in this mount: quota usage,
+ * uncommitted data and the kernel's caches. Checks no permissions. Thread-safe.
+ */
+public final class TreeSupport {
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final FileCloner clones;
+
+  /**
+   * Held from charging a batch until it is applied. A refresh of the usage cannot see batches in
+   * flight, so each of them could otherwise exceed the quota.
+   */
+  private final Object quotaLock = new Object();
+
+  private volatile PathResolver.EntryInvalidator kernelEntries = (parent, name) -> true;
+  private volatile Consumer<InodeId> kernelAttributes = inode -> {};
+
+  TreeSupport(NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileCloner clones) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.clones = clones;
+  }
+
+  /** Connects the kernel's caches. */
+  public void setKernel(PathResolver.EntryInvalidator entries, Consumer<InodeId> attributes) {
+    kernelEntries = entries;
+    kernelAttributes = attributes;
+  }
+
+  public void invalidateKernelEntry(InodeId parent, ByteString name) {
+    kernelEntries.invalidate(parent, name);
+  }
+
+  public void invalidateKernelAttributes(InodeId inode) {
+    kernelAttributes.accept(inode);
+  }
+
+  /**
+   * Charges what is about to be created in a directory.
+   *
+   * @throws StatusException EDQUOT, or ENOSPC for the quota of the file system
+   */
+  public void chargeQuota(InodeId directory, long bytes, int inodes) throws StatusException {
+    quotas.chargeCreate(directory, bytes, inodes);
+  }
+
+  /** Charges a batch to the quotas and creates it; see {@link BatchClient#create}. */
+  @CanIgnoreReturnValue
+  public @Nullable InodeId create(CreateBatch batch) throws StatusException {
+    InodeId parent = new InodeId(batch.getParent());
+    if (!quotas.covers(parent)) {
+      return namespace.batches().create(batch);
+    }
+    long bytes = 0;
+    for (NewEntry entry : batch.getEntriesList()) {
+      Inode inode = entry.getInode();
+      bytes += UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
+    }
+    synchronized (quotaLock) {
+      chargeQuota(parent, bytes, batch.getEntriesCount());
+      return namespace.batches().create(batch);
+    }
+  }
+
+  /** Blocks until the data that this mount wrote to a file is committed. */
+  public void drain(InodeId file) throws IOException {
+    files.drain(file);
+  }
+
+  /**
+   * Clones up to 1 GiB of a file into a copy that ends at the offset.
+   *
+   * @return the number of bytes cloned; 0 at the end of the source
+   * @throws StatusException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
+   */
+  public long cloneRange(InodeId source, InodeId copy, long offset) throws IOException {
+    return files.withContent(
+        copy, file -> clones.copy(source, file, offset, ChunkLayout.FILE_BYTES_MAX));
+  }
+}

@@ -1,0 +1,147 @@
+package io.curvefs.metaserver.operation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.Effect;
+import java.util.Set;
+import io.curvefs.error.ErrorCode;
+import java.util.HashSet;
+import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.SetRights;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.id.InodeId;
+import java.util.List;
+import io.curvefs.proto.Xattr;
+import io.curvefs.proto.InsertEntries;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Inode;
+
+/**
+ * Creates many complete entries of one directory in one log entry, and optionally sets the
+ * directory's own attributes after them. Subdirectories are excluded, because they are placed in
+ * other groups.
+ */
+final class CreateBatchOperation {
+  private static final int ENTRIES_MAX = 1024;
+  private static final int PERMISSION_BITS = 07777;
+
+  private CreateBatchOperation() {}
+
+  static MutationPlan plan(CreateBatch batch, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    requireBatchSize(batch.getEntriesCount());
+    InodeId parentId = OperationChecks.id(batch.getParent());
+    OperationChecks.requireLocal(context, parentId);
+    Inode parent = OperationChecks.directory(context, parentId);
+    boolean onVolumes = context.volumes() != null;
+    Set<ByteString> names = new HashSet<>();
+    for (NewEntry entry : batch.getEntriesList()) {
+      check(entry, onVolumes);
+      if (!names.add(entry.getName())
+          || (parent.getEntries() > 0 && context.hasEntry(parentId, entry.getName()))) {
+        throw new StatusException(ErrorCode.EEXIST);
+      }
+    }
+
+    MutationPlan.Builder plan = MutationPlan.builder().parent(parentId);
+    if (batch.getEntriesCount() > 0) {
+      InsertEntries.Builder insert =
+          InsertEntries.newBuilder()
+              .setParent(batch.getParent())
+              .addAllTrees(parent.getExtras().getTreesList())
+              .setFirstInode(context.newInodes(parentId.partition(), batch.getEntriesCount()))
+              .addAllEntries(batch.getEntriesList());
+      plan.step(parentId, Effect.newBuilder().setInsertEntries(insert));
+    }
+    if (batch.hasDirectory()) {
+      setAttributes(plan, parentId, batch.getDirectory(), context);
+    }
+    return plan.build();
+  }
+
+  static void requireBatchSize(int entries) throws StatusException {
+    if (entries > ENTRIES_MAX) {
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "a batch has at most " + ENTRIES_MAX + " entries, not " + entries);
+    }
+  }
+
+  private static void check(NewEntry entry, boolean onVolumes) throws StatusException {
+    Inode inode = entry.getInode();
+    OperationChecks.requireValidName(entry.getName());
+    CreateOperation.checkType(inode.getType(), inode.getSymlinkTarget());
+    if (inode.getType() == FileType.DIRECTORY) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "a batch cannot create directories");
+    }
+    if (inode.getLength() < 0 || inode.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EFBIG);
+    }
+    if (inode.hasExtras()) {
+      SetAclOperation.check(rights(inode).build(), inode.getType());
+    }
+    XattrOperation.check(entry.getXattrsList(), List.of());
+    if (entry.getChunksCount() > 0 && (onVolumes || inode.getType() != FileType.REGULAR)) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "only files in a bucket have extents");
+    }
+    int previous = -1;
+    for (IndexedChunk chunk : entry.getChunksList()) {
+      if (chunk.getIndex() <= previous
+          || chunk.getChunk().getExtentsCount() == 0
+          || chunk.getChunk().getBlocksCount() > 0
+          || chunk.getChunk().getNumber() != 0) {
+        throw new StatusException(
+            ErrorCode.BAD_REQUEST, "chunks must be in order and consist of extents");
+      }
+      previous = chunk.getIndex();
+      long bytesLeft = inode.getLength() - (long) previous * ChunkLayout.CHUNK_BYTES;
+      for (Extent extent : chunk.getChunk().getExtentsList()) {
+        CommitOperation.check(extent);
+        if (extent.getChunkOffset() + extent.getLength() > bytesLeft) {
+          throw new StatusException(ErrorCode.BAD_REQUEST, "an extent reaches beyond its file");
+        }
+      }
+    }
+  }
+
+  private static SetRights.Builder rights(Inode inode) {
+    return SetRights.newBuilder()
+        .setAcl(inode.getExtras().getAcl())
+        .setDefaultAcl(inode.getExtras().getDefaultAcl())
+        .setCapability(inode.getExtras().getCapability());
+  }
+
+  private static void setAttributes(
+      MutationPlan.Builder plan, InodeId id, NewEntry directory, PlanningContext context)
+      throws StatusException {
+    if (directory.getXattrsCount() > 0) {
+      XattrOperation.check(directory.getXattrsList(), context.xattrNames(id));
+    }
+    for (Xattr xattr : directory.getXattrsList()) {
+      SetXattr.Builder set =
+          SetXattr.newBuilder()
+              .setInode(id.value())
+              .setName(xattr.getName())
+              .setValue(xattr.getValue());
+      plan.step(id, Effect.newBuilder().setSetXattr(set));
+    }
+    Inode inode = directory.getInode();
+    SetRights rights = rights(inode).setInode(id.value()).build();
+    SetAclOperation.check(rights, FileType.DIRECTORY);
+    plan.step(id, Effect.newBuilder().setSetRights(rights));
+    // After the ACL, which also sets permission bits.
+    SetAttributes.Builder set =
+        SetAttributes.newBuilder()
+            .setInode(id.value())
+            .setMode(inode.getMode() & PERMISSION_BITS)
+            .setUid(inode.getUid())
+            .setGid(inode.getGid())
+            .setAtime(inode.getAtime())
+            .setMtime(inode.getMtime());
+    plan.step(id, Effect.newBuilder().setSetAttributes(set));
+  }
+}

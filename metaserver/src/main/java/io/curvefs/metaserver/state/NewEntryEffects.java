@@ -1,0 +1,97 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.proto.Chunk;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.IndexedChunk;
+import java.util.List;
+import io.curvefs.proto.Xattr;
+import io.curvefs.proto.InsertEntries;
+import java.util.ArrayList;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.Inode;
+
+/** Applies a batch of new entries: their names, inodes, chunks and extended attributes. */
+final class NewEntryEffects {
+  private static final int PERMISSION_BITS = 07777;
+
+  private final WriteSet rows;
+  private final int fileSystem;
+  private final InodeTable inodes;
+  private final DirectoryEffects directories;
+  private final int era;
+
+  NewEntryEffects(
+      WriteSet rows, int fileSystem, InodeTable inodes, DirectoryEffects directories, int era) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+    this.inodes = inodes;
+    this.directories = directories;
+    this.era = era;
+  }
+
+  void insert(InsertEntries insert) throws ConditionFailedException {
+    String poolSet = directories.insert(insert).getPoolSet();
+    List<Inode> created = new ArrayList<>(insert.getEntriesCount());
+    boolean shares = false;
+    for (NewEntry entry : insert.getEntriesList()) {
+      long id = insert.getFirstInode() + created.size();
+      long allocated = 0;
+      for (IndexedChunk indexed : entry.getChunksList()) {
+        Chunk chunk = indexed.getChunk();
+        rows.put(RowKeys.chunk(fileSystem, id, indexed.getIndex()), chunk.toByteArray());
+        SharedSliceIndex.add(rows, fileSystem, id, chunk);
+        shares |= chunk.getShared();
+        allocated += ExtentOverlay.of(chunk.getExtentsList()).allocated();
+      }
+      for (Xattr xattr : entry.getXattrsList()) {
+        rows.put(
+            RowKeys.xattr(fileSystem, id, xattr.getName().toByteArray()),
+            xattr.getValue().toByteArray());
+      }
+      created.add(
+          inode(entry.getInode(), insert.getTreesList(), poolSet)
+              .setId(id)
+              .setAllocated(allocated)
+              .build());
+    }
+    inodes.insert(created);
+    if (shares) {
+      SharedSliceIndex.recordSharing(rows, fileSystem, inodes.logIndex());
+    }
+  }
+
+  private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
+    long version = InodeVersions.next(0, era);
+    Inode.Builder inode =
+        Inode.newBuilder()
+            .setType(given.getType())
+            .setMode(given.getMode() & PERMISSION_BITS)
+            .setUid(given.getUid())
+            .setGid(given.getGid())
+            .setNlink(1)
+            .setAtime(given.getAtime())
+            .setMtime(given.getMtime())
+            .setCtime(inodes.time())
+            .setRdev(given.getRdev())
+            .setVersion(version)
+            .setBorn(era);
+    if (given.getType() == FileType.REGULAR) {
+      inode.setLength(given.getLength()).setDataVersion(version).setPoolSet(poolSet);
+    } else if (given.getType() == FileType.SYMLINK) {
+      inode.setSymlinkTarget(given.getSymlinkTarget()).setLength(given.getSymlinkTarget().size());
+    }
+    InodeExtras extras = given.getExtras();
+    if (!trees.isEmpty() || !extras.getAcl().isEmpty() || !extras.getCapability().isEmpty()) {
+      inode.setExtras(
+          InodeExtras.newBuilder()
+              .addAllTrees(trees)
+              .setAcl(extras.getAcl())
+              .setCapability(extras.getCapability()));
+    }
+    return inode;
+  }
+}
