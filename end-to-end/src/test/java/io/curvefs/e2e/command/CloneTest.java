@@ -171,17 +171,37 @@ class CloneTest {
   }
 
   @Test
-  void a_mount_that_is_killed_while_it_clones_leaves_whole_files_or_empty_ones()
-      throws IOException {
+  void a_clone_resumes_after_its_command_is_interrupted_and_after_its_mount_is_killed() {
     Shell.bash(
         one.root(),
-        "mkdir -p kill/src; cd kill/src; echo same > 0; for i in $(seq 150); do cp 0 $i; done");
+        """
+        mkdir -p kill/src/0; cd kill/src; echo same > 0/f; mkdir 0/{a,b,c,d,e,f,g}.d
+        """);
+    for (int level = 1; level <= 4; level++) { // doubles the tree
+      cloneTree(one.path("kill/src"), one.path("kill/half")).ok();
+      Shell.bash(one.path("kill"), "mv half src/" + level);
+    }
     Mount killed = cluster.mount(one.fileSystem());
+    // The mount is paused at the first entry, so that the signal arrives before the clone ends.
     String script =
         """
         %s clone --threads 1 %s/kill/src %2$s/kill/dst &
-        until [ "$(ls %2$s/kill/dst 2> /dev/null | wc -l)" -gt 3 ] || ! kill -0 $!; do :; done
-        kill -9 %d; wait $!
+        until [ -n "$(ls %2$s/kill/dst 2> /dev/null)" ] || ! kill -0 $!; do :; done
+        kill -STOP %d; kill -TERM $!; sleep 0.5; kill -CONT %3$d; wait $!
+        """;
+    Shell.Result interrupted =
+        Shell.tryBash(
+            Path.of("/"), script.formatted(Checkout.CURVEFS, killed.root(), killed.pid()));
+    assertThat(interrupted.exit()).isEqualTo(128 + 15);
+    assertThat(interrupted.err()).contains("interrupted", "kill/dst is incomplete", "resume");
+
+    script =
+        """
+        count() { getfattr --only-values -n curvefs.stats %2$s | grep operation=CREATE_BATCH; }
+        before=$(count)
+        %1$s clone --threads 1 %2$s/kill/src %2$s/kill/dst &
+        until [ "$(count)" != "$before" ] || ! kill -0 $!; do :; done
+        kill -9 %3$d; wait $!
         """;
     Shell.Result cut =
         Shell.tryBash(
@@ -190,12 +210,42 @@ class CloneTest {
     assertThat(cut.exit()).isOne();
     assertThat(cut.err()).contains("kill/dst is incomplete");
 
-    cloneTree(one.path("kill/src"), one.path("kill/again")).ok();
-    assertThat(Shell.bash(other.path("kill"), "rm -r src; cat dst/* | uniq")).isEqualTo("same\n");
-    assertThat(Files.readString(other.path("kill/again/150"))).isEqualTo("same\n");
+    assertThat(cloneTree(one.path("kill/src"), one.path("kill/dst")).ok().out())
+        .startsWith("cloned 16 files (80 B), 144 directories");
+    assertThat(Shell.bash(other.path("kill/dst"), DESCRIBE))
+        .isEqualTo(Shell.bash(other.path("kill/src"), DESCRIBE));
+    assertThat(cloneTree(one.path("kill/src"), one.path("kill/dst")).oneLineError())
+        .contains("already exists");
   }
 
   @Test
+  void the_mount_uses_the_groups_of_the_caller_and_skips_other_mounts() {
+    Shell.bash(
+        one.root(),
+        """
+        mkdir -p groups/src/covered; cd groups/src; touch ours theirs covered/hidden
+        chown 5:6 ours; chown 5:7 theirs; chmod 640 ours theirs
+        """);
+    String script =
+        """
+        mount -t tmpfs none groups/src/covered
+        setpriv --groups 6 --bounding-set=-all --inh-caps=-all %s clone groups/src groups/dst
+        """;
+
+    Shell.Result result =
+        Shell.run(
+            "unshare",
+            "--mount",
+            "bash",
+            "-c",
+            "cd " + one.root() + "; " + script.formatted(Checkout.CURVEFS));
+
+    assertThat(result.err())
+        .contains("theirs: permission denied", "covered: another file system is mounted there");
+    assertThat(Shell.bash(one.path("groups/dst"), "stat -c '%n %g' *")).isEqualTo("ours 6\n");
+  }
+
+@Test
   void a_file_that_is_open_for_writing_is_cloned_with_what_was_written() throws IOException {
     Files.createDirectory(one.path("open"));
     try (var out = Files.newOutputStream(one.path("open/f"))) {

@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.proto.SetAttributes;
 import com.google.protobuf.ByteString;
 import java.util.HashMap;
 import io.curvefs.error.ErrorCode;
@@ -252,6 +253,9 @@ final class CloneBatch {
       InodeContents source =
           sources.getOrDefault(copy.entry.source.value(), InodeContents.getDefaultInstance());
       if (!copy.template.isBackedBy(source)) {
+        // The trash must not keep references to deleted objects.
+        long id = Objects.requireNonNull(copy.entry.copy).value();
+        mount.namespace().setAttributes(SetAttributes.newBuilder().setInode(id).setLength(0));
         removeCopy(copy.entry);
         retry.add(copy.entry);
       } else if (copy.template.isComplete()) {

@@ -101,34 +101,13 @@ public interface LibC {
 
   int madvise(long address, long length, int advice);
 
-  /**
-   * Offsets are passed as arrays: with six plain numbers, as for null offsets, the call fails with
-   * EINVAL through jnr-ffi.
-   */
-  long copy_file_range(
-      int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
-
-  int mknod(@In byte[] path, int mode, long device);
-
-  int chmod(@In byte[] path, int mode);
-
-  int lchown(@In byte[] path, int uid, int gid);
-
-  int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
-
-  long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
+  
+long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
 
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
-  long llistxattr(@In byte[] path, @Out byte[] names, long size);
-
-  long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
-
-  int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
-
-  int lremovexattr(@In byte[] path, @In byte[] name);
-
-  /** The time is seconds and nanoseconds. */
+  
+/** The time is seconds and nanoseconds. */
   int clock_gettime(int clock, @Out long[] time);
 
   long sysconf(int name);
