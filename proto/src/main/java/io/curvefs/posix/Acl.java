@@ -1,10 +1,10 @@
 package io.curvefs.posix;
 
-import java.nio.ByteOrder;
-import java.nio.ByteBuffer;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 
 /**
  * An access control list, acl(5), in Linux's extended attribute format: a version, then each
@@ -19,11 +19,11 @@ public record Acl(ByteString bytes) {
   private static final int ENTRY_BYTES = 8;
   private static final int PERMISSIONS_AT = 2;
   private static final int ID_AT = 4;
-private static final int PLAIN_ENTRIES = 3;
+  private static final int PLAIN_ENTRIES = 3;
   private static final int OWNER = 0x01;
   private static final int NAMED_USER = 0x02;
-private static final int GROUP = 0x04;
-private static final int NAMED_GROUP = 0x08;
+  private static final int GROUP = 0x04;
+  private static final int NAMED_GROUP = 0x08;
   private static final int MASK = 0x10;
   private static final int OTHERS = 0x20;
 

@@ -1,44 +1,28 @@
 package io.curvefs.cli.clone;
 
-import io.curvefs.client.mount.TreeJobHandle;
 import com.google.protobuf.ByteString;
-import java.nio.file.AccessDeniedException;
-import io.curvefs.proto.TreeProblem;
-import io.curvefs.client.tree.CloneCounts;
-import io.curvefs.proto.TreeRequest;
-import java.util.stream.Stream;
-import io.curvefs.proto.TreeStatus;
-import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.proto.CloneTree;
-import io.curvefs.client.tree.TreeJobs;
-import io.curvefs.cli.quota.QuotaAdminCommand;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileErrorMessages;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.terminal.TerminalDetector;
-import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountSpec;
+import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.proto.Routing;
-import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.proto.CloneTree;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
-import java.nio.file.FileAlreadyExistsException;
-import java.nio.file.FileVisitResult;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -54,21 +38,22 @@ import picocli.CommandLine.Parameters;
       "Links, special files, modes, times, extended attributes and ACLs are preserved,"
           + " and owners if you have permission to set them. A clone is not a snapshot: each"
           + " file is cloned in its state at that moment.",
- "If a clone is interrupted, run the same command again to resume it."
+      "If a clone is interrupted, run the same command again to resume it."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs clone /mnt/train/imagenet /mnt/train/imagenet-cleaned")
 public final class CloneCommand implements Callable<Integer> {
-  
-private static final String DEVICE = "unix:dev";
 
-@Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
+  private static final String DEVICE = "unix:dev";
+
+  @Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
   private Path source;
 
   @Parameters(
       index = "1",
       paramLabel = "DST",
-      description = "Destination in the same mount; it must not exist, unless it is an incomplete clone of SRC.")
+      description =
+          "Destination in the same mount; it must not exist, unless it is an incomplete clone of SRC.")
   private Path destination;
 
   @Option(
@@ -77,7 +62,6 @@ private static final String DEVICE = "unix:dev";
       defaultValue = "8",
       description = "Number of batches of files cloned in parallel. Default: ${DEFAULT-VALUE}")
   private int threads;
-
 
   @Override
   public Integer call() throws IOException {

@@ -1,18 +1,18 @@
 package io.curvefs.cli.tree;
 
-import io.curvefs.client.mount.TreeJobHandle;
-import java.util.concurrent.TimeUnit;
-import java.util.Map;
-import java.time.Duration;
 import io.curvefs.cli.support.InterruptibleRunner;
-import java.util.concurrent.CountDownLatch;
-import io.curvefs.proto.TreeProblem;
-import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.proto.TreeStatus;
+import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Follows a tree job from its command, and stops the job when the command is interrupted. */
 public final class TreeJobRunner {

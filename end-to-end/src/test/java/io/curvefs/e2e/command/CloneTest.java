@@ -245,7 +245,7 @@ class CloneTest {
     assertThat(Shell.bash(one.path("groups/dst"), "stat -c '%n %g' *")).isEqualTo("ours 6\n");
   }
 
-@Test
+  @Test
   void a_file_that_is_open_for_writing_is_cloned_with_what_was_written() throws IOException {
     Files.createDirectory(one.path("open"));
     try (var out = Files.newOutputStream(one.path("open/f"))) {

@@ -324,7 +324,7 @@ class ArchitectureTest {
           .dependOnClassesThat()
           .resideInAnyPackage("io.curvefs.client.fuse..", "io.curvefs.client.mount..", "jnr..");
 
-@ArchTest
+  @ArchTest
   static final ArchRule textFormattingIsSelfContained =
       mayDependOnlyOn(
           new String[] {"io.curvefs.client.text.."}, new String[] {"io.curvefs.client.text.."});

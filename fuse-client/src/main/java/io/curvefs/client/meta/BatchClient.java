@@ -1,29 +1,29 @@
 package io.curvefs.client.meta;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import java.util.HashMap;
 import io.curvefs.error.ErrorCode;
-import java.util.Collection;
-import java.util.Map;
-import io.curvefs.proto.ListDirectory;
-import java.util.Collections;
-import java.util.concurrent.ConcurrentHashMap;
-import io.curvefs.proto.ShareChunks;
-import io.curvefs.proto.ReadReply;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.GetContents;
 import io.curvefs.proto.InodeContents;
-import java.util.List;
+import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.ShareFiles;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.ShareFiles;
 import java.util.ArrayList;
-import io.curvefs.proto.CreateBatch;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
-import io.curvefs.error.StatusException;
 import org.jspecify.annotations.Nullable;
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 
 /**
  * Sends the batched requests of tree jobs. Reads take no leases and bypass the caches, so a large

@@ -44,7 +44,7 @@ public final class NamespaceClient {
   private final FileOpener files;
   private final NamespaceMutator mutator;
   private final LockClient locks;
-private final BatchClient batches;
+  private final BatchClient batches;
 
   /**
    * FIFOs, devices, symbolic links and directories that this mount removed. A process may still
@@ -71,7 +71,7 @@ private final BatchClient batches;
     this.files = new FileOpener(meta, options, cache);
     this.locks = new LockClient(meta, cache);
     this.mutator = new NamespaceMutator(meta, cache, directoryNames, files, removed);
-this.batches = new BatchClient(meta, mutator);
+    this.batches = new BatchClient(meta, mutator);
   }
 
   public MetaClient meta() {
@@ -334,10 +334,10 @@ this.batches = new BatchClient(meta, mutator);
   }
 
   public BatchClient batches() {
-return batches;
-}
+    return batches;
+  }
 
-public NamespaceMutator mutator() {
+  public NamespaceMutator mutator() {
     return mutator;
   }
 

@@ -1,12 +1,12 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.proto.CreateBatch;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
+import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Link;

@@ -46,7 +46,7 @@ final class MountControl implements ControlAttributes {
   private final UploadBacklog backlog;
   private final MountWarmup warmup;
   private final ControlAttributes trees;
-private final CacheDropper dropper;
+  private final CacheDropper dropper;
   private final Runnable leaveBacklog;
 
   /**
@@ -79,7 +79,9 @@ private final CacheDropper dropper;
       String accessLog,
       MeterRegistry registry,
       UploadBacklog backlog,
-      MountWarmup warmup, ControlAttributes trees, CacheDropper dropper,
+      MountWarmup warmup,
+      ControlAttributes trees,
+      CacheDropper dropper,
       Runnable leaveBacklog) {
     this.bucket = bucket;
     this.accessLog = accessLog;
@@ -87,7 +89,7 @@ private final CacheDropper dropper;
     this.backlog = backlog;
     this.warmup = warmup;
     this.trees = trees;
-this.dropper = dropper;
+    this.dropper = dropper;
     this.leaveBacklog = leaveBacklog;
   }
 
@@ -95,9 +97,9 @@ this.dropper = dropper;
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
     if (name.startsWith(TREE_PREFIX)) {
-return trees.get(caller, inode, name);
-}
-if (name.startsWith(DROP_CACHES_VIA_GET)) {
+      return trees.get(caller, inode, name);
+    }
+    if (name.startsWith(DROP_CACHES_VIA_GET)) {
       warmup.rights().require(caller); // the kernel checks only read permission
       drop(name.substring(DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;

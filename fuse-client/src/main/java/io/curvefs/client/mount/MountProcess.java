@@ -1,7 +1,5 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.tree.TreeServices;
-import io.curvefs.client.tree.TreeJobs;
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
@@ -20,6 +18,8 @@ import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.error.StatusException;
@@ -161,19 +161,21 @@ public final class MountProcess implements AutoCloseable {
                   budget.transferBytes(),
                   registry));
       TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
-MountControl control =
+      MountControl control =
           new MountControl(
               path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
               data.backlog(),
-              warmup, trees, this::drop,
+              warmup,
+              trees,
+              this::drop,
               () -> leaveBacklog = true);
       VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs::closeUnopened);
       opened(vfs.locks());
-opened(trees).serve(new TreeServices(namespace, vfs));
+      opened(trees).serve(new TreeServices(namespace, vfs));
       vfs.setOpenListener(warmup);
       path.register(registry);
       MountStatistics statistics = new MountStatistics(registry);

@@ -1,22 +1,22 @@
 package io.curvefs.client.mount;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import java.util.UUID;
-import java.util.concurrent.TimeUnit;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
-import java.time.Duration;
-import java.nio.charset.StandardCharsets;
 import io.curvefs.proto.TreeProblem;
-import java.util.Arrays;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.libc.Errno;
-import java.util.concurrent.locks.LockSupport;
-import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * A command's handle to a tree job that runs in a mount. One thread may send input while another
@@ -140,7 +140,7 @@ public final class TreeJobHandle implements AutoCloseable {
       case Errno.EACCES, Errno.EPERM -> "permission denied";
       case Errno.ENOENT -> "does not exist";
       case Errno.EINTR -> "interrupted";
-case Errno.EEXIST -> "already exists";
+      case Errno.EEXIST -> "already exists";
       default -> Errno.text(errno);
     };
   }

@@ -1,15 +1,15 @@
 package io.curvefs.client.tree;
 
-import java.nio.file.Files;
-import java.util.List;
-import java.util.stream.Collectors;
+import io.curvefs.client.vfs.ControlAttributes;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.util.Set;
-import java.util.stream.Stream;
-import io.curvefs.client.vfs.ControlAttributes;
-import org.jspecify.annotations.Nullable;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The process behind a FUSE request. The request carries only a uid, a gid and a thread id, so the

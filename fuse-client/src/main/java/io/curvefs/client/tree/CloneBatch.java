@@ -1,25 +1,25 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.proto.SetAttributes;
 import com.google.protobuf.ByteString;
-import java.util.HashMap;
-import io.curvefs.error.ErrorCode;
-import java.util.Map;
 import io.curvefs.client.meta.BatchClient;
-import java.util.Objects;
-import java.util.stream.Stream;
-import io.curvefs.proto.ShareChunks;
-import io.curvefs.proto.IndexedChunk;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.InodeContents;
-import java.util.List;
-import java.util.ArrayList;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
 import java.io.IOException;
-import io.curvefs.error.StatusException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.id.InodeId;
 import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,30 +1,30 @@
 package io.curvefs.client.tree;
 
-import org.jspecify.annotations.Nullable;
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.FileSystem;
-import java.util.HashMap;
-import java.util.Set;
-import io.curvefs.error.ErrorCode;
-import java.util.Map;
-import io.curvefs.client.meta.BatchClient;
-import java.util.Objects;
-import io.curvefs.proto.SetXattr;
-import io.curvefs.proto.ReadReply;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.id.InodeId;
-import java.util.List;
-import io.curvefs.proto.InodeContents;
-import java.util.Comparator;
-import io.curvefs.proto.CloneTree;
+import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.proto.FileType;
-import java.io.IOException;
-import io.curvefs.proto.NewEntry;
-import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CloneTree;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SetXattr;
+import java.io.IOException;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Clones a file or a tree. Directories, and the pages of one directory, are cloned in parallel.

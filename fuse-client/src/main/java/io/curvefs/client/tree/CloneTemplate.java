@@ -1,18 +1,18 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.proto.InodeExtras;
-import io.curvefs.proto.IndexedChunk;
-import io.curvefs.slice.ExtentOverlay;
 import com.google.protobuf.ByteString;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
-import java.util.List;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Xattr;
+import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.proto.Extent;
-import io.curvefs.proto.Chunk;
-import io.curvefs.proto.Inode;
+import io.curvefs.slice.ExtentOverlay;
+import java.util.List;
 
 /**
  * What the copy of an inode will contain: all of its source that the caller may read and set.

@@ -1,11 +1,11 @@
 package io.curvefs.client.tree;
 
-import java.util.concurrent.CompletableFuture;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import java.util.HashMap;
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**

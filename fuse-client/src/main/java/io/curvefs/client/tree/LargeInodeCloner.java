@@ -1,16 +1,16 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.id.InodeId;
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.SetXattr;
-import io.curvefs.proto.SetRights;
-import io.curvefs.proto.NewEntry;
-import java.io.IOException;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
-import io.curvefs.proto.SetAttributes;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetXattr;
+import java.io.IOException;
 
 /** Copies the chunks and extended attributes that are too many for a batch. Thread-safe. */
 record LargeInodeCloner(TreeServices mount, TreeJobContext job) {

@@ -1,10 +1,10 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.error.StatusException;
+import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.io.IOException;
 import java.util.concurrent.Semaphore;
-import io.curvefs.error.StatusException;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,12 +1,12 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.posix.Acl;
-import io.curvefs.proto.InodeExtras;
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.FileType;
-import java.util.Set;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.posix.Acl;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**

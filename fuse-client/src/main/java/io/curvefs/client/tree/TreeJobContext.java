@@ -1,28 +1,28 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
-import java.util.function.BooleanSupplier;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
-import io.curvefs.error.ErrorCode;
-import java.util.Map;
 import com.google.protobuf.CodedOutputStream;
-import java.util.concurrent.atomic.LongAdder;
-import io.curvefs.proto.TreeProblem;
-import java.util.concurrent.ConcurrentHashMap;
-import io.curvefs.proto.TreeStatus;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.atomic.AtomicReference;
-import io.curvefs.id.InodeId;
-import java.util.Queue;
-import org.slf4j.LoggerFactory;
-import java.io.IOException;
-import java.util.concurrent.Semaphore;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
-import org.slf4j.Logger;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
 import java.io.InputStream;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The state of one job: its caller, workers, progress and cancellation. Thread-safe. */
 public final class TreeJobContext {
@@ -52,7 +52,7 @@ public final class TreeJobContext {
   private final Queue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
   private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
   private volatile boolean cancelled;
-private volatile boolean done;
+  private volatile boolean done;
 
   /**
    * Creates the context of a job that no command polls.
@@ -95,10 +95,10 @@ private volatile boolean done;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       fail(new StatusException(ErrorCode.EINTR));
-}
-done = true;
-TreeJobException failed = failure.get();
-if (failed != null) {
+    }
+    done = true;
+    TreeJobException failed = failure.get();
+    if (failed != null) {
       throw failed;
     }
   }
@@ -157,19 +157,19 @@ if (failed != null) {
    */
   public void checkCancelled() throws StatusException {
     if (!cancelled && isAbandoned.getAsBoolean()) {
-cancel();
-}
-if (cancelled || failure.get() != null) {
-throw new StatusException(ErrorCode.EINTR);
+      cancel();
+    }
+    if (cancelled || failure.get() != null) {
+      throw new StatusException(ErrorCode.EINTR);
     }
   }
 
   /** Makes the job stop after the batches that are in flight. */
   public void cancel() {
     cancelled = true;
-}
+  }
 
-void fail(Throwable cause) {
+  void fail(Throwable cause) {
     TreeJobException described;
     if (cause instanceof TreeJobException known) {
       described = known;

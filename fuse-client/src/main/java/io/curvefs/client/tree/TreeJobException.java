@@ -1,10 +1,10 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.TreeProblem;
-import java.io.IOException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
+import io.curvefs.proto.TreeProblem;
+import java.io.IOException;
 
 /** A failure that ends a job, with the path that it concerns. */
 public final class TreeJobException extends IOException {

@@ -1,14 +1,14 @@
 package io.curvefs.client.tree;
 
-import java.util.concurrent.BlockingQueue;
 import com.google.protobuf.ByteString;
-import java.io.IOException;
-import java.util.concurrent.TimeUnit;
-import io.curvefs.error.StatusException;
 import io.curvefs.error.ErrorCode;
-import java.nio.ByteBuffer;
+import io.curvefs.error.StatusException;
+import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
 import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.TimeUnit;
 
 /** The bytes that a command sends to its job. Thread-safe, with one reader. */
 final class TreeJobInput extends InputStream {

@@ -1,23 +1,23 @@
 package io.curvefs.client.tree;
 
-import com.google.protobuf.ByteString;
-import java.util.UUID;
 import com.github.benmanes.caffeine.cache.Cache;
-import java.util.concurrent.TimeUnit;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.vfs.ControlAttributes;
 import io.curvefs.error.ErrorCode;
-import java.util.Map;
-import java.time.Duration;
-import java.util.concurrent.ConcurrentHashMap;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
-import io.curvefs.client.vfs.ControlAttributes;
-import io.curvefs.id.InodeId;
-import com.google.protobuf.InvalidProtocolBufferException;
-import com.github.benmanes.caffeine.cache.Caffeine;
-import org.slf4j.LoggerFactory;
-import io.curvefs.error.StatusException;
-import org.slf4j.Logger;
+import java.time.Duration;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Runs the tree jobs of a mount, which commands control through extended attributes. The command

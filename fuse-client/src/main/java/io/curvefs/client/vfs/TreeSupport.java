@@ -1,18 +1,18 @@
 package io.curvefs.client.vfs;
 
-import org.jspecify.annotations.Nullable;
-import com.google.protobuf.ByteString;
-import io.curvefs.posix.UsageAccounting;
-import io.curvefs.slice.ChunkLayout;
-import java.util.function.Consumer;
-import io.curvefs.id.InodeId;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.proto.CreateBatch;
-import io.curvefs.proto.NewEntry;
-import java.io.IOException;
-import io.curvefs.error.StatusException;
-import io.curvefs.proto.Inode;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.UsageAccounting;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Gives tree jobs access to the state that system calls maintain in this mount: quota usage,

@@ -47,7 +47,7 @@ public final class Vfs {
   private final RenameOperations renames;
   private final FileCloner clones;
   private final TreeSupport trees;
-private final FileLocks locks;
+  private final FileLocks locks;
   private final QuotaEnforcer quotas;
   private final SiblingReadAhead siblings;
   private final KernelCacheTracker kernelCache;
@@ -76,7 +76,7 @@ private final FileLocks locks;
     this.locks = new FileLocks(namespace, files, this.kernelCache);
     this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
     this.trees = new TreeSupport(namespace, files, quotas, clones);
-this.xattrs =
+    this.xattrs =
         new XattrHandler(
             namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);
     this.options = options;
@@ -536,10 +536,10 @@ this.xattrs =
   }
 
   public TreeSupport trees() {
-return trees;
-}
+    return trees;
+  }
 
-public RenameOperations renames() {
+  public RenameOperations renames() {
     return renames;
   }
 

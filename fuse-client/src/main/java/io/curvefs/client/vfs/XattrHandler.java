@@ -25,7 +25,7 @@ public final class XattrHandler {
 
   private static final ByteString TREE = ByteString.copyFromUtf8(ControlAttributes.TREE_PREFIX);
 
-/** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
+  /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
   private final NamespaceClient namespace;
@@ -45,7 +45,9 @@ public final class XattrHandler {
   }
 
   private boolean isControl(InodeId inode, ByteString name) {
-    return name.startsWith(TREE) || (name.startsWith(CONTROL) && (inode.equals(options.root()) || name.startsWith(ANYWHERE)));
+    return name.startsWith(TREE)
+        || (name.startsWith(CONTROL)
+            && (inode.equals(options.root()) || name.startsWith(ANYWHERE)));
   }
 
   private static boolean isStored(ByteString name) {

@@ -1,18 +1,19 @@
 package io.curvefs.client.tree;
 
-import java.util.Set;
-import io.curvefs.proto.Inode;
+import static io.curvefs.client.tree.TreeCaller.READ;
+import static io.curvefs.client.tree.TreeCaller.WRITE;
+import static org.assertj.core.api.Assertions.assertThat;
+
 import com.google.protobuf.ByteString;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Comparator;
-import io.curvefs.proto.FileType;
-import org.junit.jupiter.api.Test;
-import io.curvefs.proto.InodeExtras;
+import java.util.Set;
 import java.util.stream.Stream;
-import static org.assertj.core.api.Assertions.assertThat;
-import static io.curvefs.client.tree.TreeCaller.READ;
-import static io.curvefs.client.tree.TreeCaller.WRITE;
+import org.junit.jupiter.api.Test;
 
 class TreeCallerTest {
   private static final TreeCaller USER = new TreeCaller(10, 20, Set.of(21), 0, true);

@@ -1,17 +1,19 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.error.StatusException;
-import java.util.stream.IntStream;
-import io.curvefs.proto.TreeStatus;
-import java.util.concurrent.atomic.AtomicInteger;
-import io.curvefs.error.ErrorCode;
-import java.io.IOException;
-import com.google.protobuf.ByteString;
-import org.junit.jupiter.api.Timeout;
-import io.curvefs.id.InodeId;
-import org.junit.jupiter.api.Test;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 @Timeout(60)
 class TreeJobContextTest {
@@ -19,7 +21,7 @@ class TreeJobContextTest {
       throws IOException {
     most.accumulateAndGet(running.incrementAndGet(), Math::max);
     job.count("visited", 1);
-    Thread.yield();
+    LockSupport.parkNanos(10_000);
     running.decrementAndGet();
     TaskGroup children = job.newGroup();
     for (int i = 0; i < 4 && depth > 0; i++) {
@@ -64,8 +66,7 @@ class TreeJobContextTest {
   void every_status_fits_in_an_xattr_and_the_last_comes_after_all_reports() throws IOException {
     TreeJobContext context = new TreeJobContext(TreeCaller.ROOT, InodeId.ROOT, 1);
     ByteString path = ByteString.copyFromUtf8("x".repeat(100_000));
-    context.run(
-        job -> IntStream.range(0, 100).forEach(i -> job.skip(path, ErrorCode.EACCES, "")));
+    context.run(job -> IntStream.range(0, 100).forEach(i -> job.skip(path, ErrorCode.EACCES, "")));
     int reported = 0;
     TreeStatus status;
     do {

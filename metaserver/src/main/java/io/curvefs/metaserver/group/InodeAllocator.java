@@ -36,7 +36,7 @@ public final class InodeAllocator {
     AtomicLong counter =
         next.computeIfAbsent(new PartitionKey(fileSystem, partition), this::firstFree);
     long id = counter.getAndAdd(count);
-if (new InodeId(id + count - 1).partition() != partition) {
+    if (new InodeId(id + count - 1).partition() != partition) {
       throw new IllegalStateException(
           "partition " + partition + " of file system " + fileSystem + " has no inode id left");
     }

@@ -1,25 +1,25 @@
 package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.Effect;
-import java.util.Set;
 import io.curvefs.error.ErrorCode;
-import java.util.HashSet;
-import io.curvefs.proto.SetXattr;
-import io.curvefs.proto.SetRights;
-import io.curvefs.slice.ChunkLayout;
-import io.curvefs.proto.IndexedChunk;
-import io.curvefs.id.InodeId;
-import java.util.List;
-import io.curvefs.proto.Xattr;
-import io.curvefs.proto.InsertEntries;
-import io.curvefs.proto.CreateBatch;
-import io.curvefs.proto.FileType;
-import io.curvefs.proto.NewEntry;
 import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InsertEntries;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.Xattr;
+import io.curvefs.slice.ChunkLayout;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
 
 /**
  * Creates many complete entries of one directory in one log entry, and optionally sets the

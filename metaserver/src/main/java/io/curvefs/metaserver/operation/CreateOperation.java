@@ -62,8 +62,8 @@ final class CreateOperation {
   }
 
   static void checkType(FileType type, ByteString symlinkTarget) throws StatusException {
-switch (type) {
-case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
+    switch (type) {
+      case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
         // no further checks
       }
       case SYMLINK -> {

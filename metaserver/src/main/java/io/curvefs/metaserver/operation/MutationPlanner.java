@@ -18,7 +18,7 @@ public final class MutationPlanner {
     return switch (request.getKindCase()) {
       case CREATE -> CreateOperation.plan(request.getCreate(), context);
       case CREATE_BATCH -> CreateBatchOperation.plan(request.getCreateBatch(), context);
-case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
+      case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
       case REMOVE_DIR -> RemoveDirOperation.plan(request.getRemoveDir(), context);
       case LINK -> LinkOperation.plan(request.getLink(), context);
       case RENAME -> RenameOperation.plan(request.getRename(), true, context);
@@ -32,7 +32,7 @@ case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
       case PROMISE -> FallocateOperation.plan(request.getPromise(), context);
       case SHARE_CHUNKS -> ShareChunksOperation.plan(request.getShareChunks(), context);
       case SHARE_FILES -> ShareChunksOperation.plan(request.getShareFiles(), context);
-case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
+      case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
       case RECOUNT -> QuotaOperation.plan(request.getRecount(), context);
       case COMPACT -> CompactOperation.plan(request.getCompact(), context);
       case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), context);

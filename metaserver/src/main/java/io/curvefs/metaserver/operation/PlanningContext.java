@@ -56,7 +56,9 @@ public interface PlanningContext {
   /** Allocates consecutive inode IDs in a partition of this group, and returns the first. */
   long newInodes(int partition, int count);
 
-  /** Whether the directory, which must be in this group, has an entry with this name. Ignores locks. */
+  /**
+   * Whether the directory, which must be in this group, has an entry with this name. Ignores locks.
+   */
   boolean hasEntry(InodeId parent, ByteString name);
 
   /** The partition for a new directory. */

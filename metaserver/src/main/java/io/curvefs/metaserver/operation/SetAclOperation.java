@@ -7,7 +7,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetRights;
 import java.util.List;
 
@@ -39,6 +38,6 @@ final class SetAclOperation {
     }
     if (set.getCapability().size() > CAPABILITY_BYTES_MAX) {
       throw new StatusException(ErrorCode.EINVAL);
-}
+    }
   }
 }

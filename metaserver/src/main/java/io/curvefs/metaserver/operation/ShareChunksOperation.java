@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.proto.ShareFiles;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.ShareFiles;
 
 /**
  * The first step of copy_file_range(2): marks the objects of some chunks as shared with other

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.proto.Xattr;
-import java.util.ArrayList;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -10,6 +8,8 @@ import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.Xattr;
+import java.util.ArrayList;
 import java.util.List;
 
 /** setxattr(2) and removexattr(2). Whether the attribute exists is a condition of the effect. */

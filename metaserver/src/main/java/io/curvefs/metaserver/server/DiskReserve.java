@@ -58,7 +58,12 @@ final class DiskReserve {
    */
   void require(MutateRequest change) throws StatusException {
     boolean adds =
-        change.hasCreate() || change.hasLink() || change.hasSetXattr() || change.hasShareChunks() || change.hasCreateBatch() || change.hasShareFiles();
+        change.hasCreate()
+            || change.hasLink()
+            || change.hasSetXattr()
+            || change.hasShareChunks()
+            || change.hasCreateBatch()
+            || change.hasShareFiles();
     if (adds && free < BYTES) {
       throw new StatusException(
           ErrorCode.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");

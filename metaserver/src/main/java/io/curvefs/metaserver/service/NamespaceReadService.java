@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.service;
 
-import io.curvefs.metaserver.state.InodeContentsReader;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -10,6 +9,7 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.session.OpenFileTable;
 import io.curvefs.metaserver.state.FileLockRows;
+import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PagedRowScanner;
 import io.curvefs.metaserver.state.QuotaRows;
@@ -94,7 +94,8 @@ record NamespaceReadService(
   private static boolean readsManyRows(ReadRequest request) {
     return request.hasListDirectory()
         || request.hasGetInodes()
-        || request.hasGetFiles() || request.hasGetContents()
+        || request.hasGetFiles()
+        || request.hasGetContents()
         || request.hasListTrash()
         || request.hasGetQuotas()
         || request.hasScanChunks()
@@ -173,7 +174,7 @@ record NamespaceReadService(
         }
       }
       case GET_XATTR -> {
-      InodeId id = existing(namespace, request.getGetXattr().getInode());
+        InodeId id = existing(namespace, request.getGetXattr().getInode());
         byte[] value = namespace.xattr(id, request.getGetXattr().getName());
         if (value == null) {
           throw new StatusException(ErrorCode.ENODATA);
@@ -232,7 +233,9 @@ record NamespaceReadService(
       case GET_FILES -> request.getGetFiles().getIdsList();
       case GET_XATTR -> List.of(request.getGetXattr().getInode());
       case LIST_XATTRS -> List.of(request.getListXattrs().getInode());
-      case OPEN, GET_CONTENTS, GET_USAGE,
+      case OPEN,
+          GET_CONTENTS,
+          GET_USAGE,
           GET_LOCKS,
           GET_QUOTAS,
           GET_SPACE,

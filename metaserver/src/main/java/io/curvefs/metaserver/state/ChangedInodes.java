@@ -46,7 +46,7 @@ public final class ChangedInodes {
     return switch (effect.getKindCase()) {
       case INSERT_DENTRY -> Stream.of(effect.getInsertDentry().getParent());
       case INSERT_ENTRIES -> Stream.of(effect.getInsertEntries().getParent());
-case REMOVE_DENTRY -> Stream.of(effect.getRemoveDentry().getParent());
+      case REMOVE_DENTRY -> Stream.of(effect.getRemoveDentry().getParent());
       case REPLACE_DENTRY -> Stream.of(effect.getReplaceDentry().getParent());
       case REMOVE_DIRECTORY -> Stream.of(effect.getRemoveDirectory().getInode());
       case CHANGE_LINKS -> Stream.of(effect.getChangeLinks().getInode());

@@ -130,7 +130,7 @@ final class DataEffects {
     }
   }
 
-/** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
+  /** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
   private void dropDataAfter(Inode.Builder inode, long length, int extentsMax)
       throws ConditionFailedException {
     int index = ChunkLayout.chunkIndex(length);

@@ -1,8 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.proto.InsertEntries;
-import io.curvefs.proto.InodeOrBuilder;
-import io.curvefs.proto.NewEntry;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
@@ -10,7 +7,10 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.InsertDentry;
+import io.curvefs.proto.InsertEntries;
+import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.RemoveDirectory;
 import io.curvefs.proto.Reparent;

@@ -22,7 +22,7 @@ final class EffectApplier {
   private final TransactionLocks.LockCheck locks;
   private final DirectoryEffects directories;
   private final NewEntryEffects entries;
-private final InodeEffects inodes;
+  private final InodeEffects inodes;
   private final TrashTable trash;
   private final DataEffects data;
   private final BlockEffects blocks;
@@ -54,7 +54,7 @@ private final InodeEffects inodes;
     this.quotas = new QuotaEffects(rows, fileSystem, table, logIndex);
     this.directories = new DirectoryEffects(rows, fileSystem, table, trash, quotas, locks);
     this.entries = new NewEntryEffects(rows, fileSystem, table, directories, era);
-this.inodes = new InodeEffects(rows, fileSystem, table, trash);
+    this.inodes = new InodeEffects(rows, fileSystem, table, trash);
     this.space = new SpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
     this.blocks = new BlockEffects(session, table, space, chunks, time);
@@ -75,7 +75,7 @@ this.inodes = new InodeEffects(rows, fileSystem, table, trash);
     switch (effect.getKindCase()) {
       case INSERT_DENTRY -> directories.insert(effect.getInsertDentry());
       case INSERT_ENTRIES -> entries.insert(effect.getInsertEntries());
-case REMOVE_DENTRY -> directories.remove(effect.getRemoveDentry());
+      case REMOVE_DENTRY -> directories.remove(effect.getRemoveDentry());
       case REPLACE_DENTRY -> directories.replace(effect.getReplaceDentry());
       case REMOVE_DIRECTORY -> directories.removeDirectory(effect.getRemoveDirectory());
       case REPARENT -> directories.reparent(effect.getReparent());

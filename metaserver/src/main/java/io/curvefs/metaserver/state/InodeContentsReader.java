@@ -1,22 +1,22 @@
 package io.curvefs.metaserver.state;
 
-import org.jspecify.annotations.Nullable;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.proto.Chunk;
-import java.util.Arrays;
-import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.slice.ChunkLayout;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.IndexedChunk;
-import io.curvefs.proto.GetContents;
-import io.curvefs.proto.InodeContents;
-import java.util.List;
-import io.curvefs.proto.Xattr;
-import io.curvefs.metaserver.store.RowView;
-import io.curvefs.proto.FileType;
 import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetContents;
+import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.Xattr;
+import io.curvefs.slice.ChunkLayout;
+import java.util.Arrays;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads inodes in bulk with their chunks and extended attributes. Files with many of either are

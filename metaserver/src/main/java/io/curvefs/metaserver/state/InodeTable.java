@@ -196,7 +196,7 @@ final class InodeTable {
     put(first, partition);
   }
 
-/** Removes the inode and its dependent rows. A file's data becomes garbage. */
+  /** Removes the inode and its dependent rows. A file's data becomes garbage. */
   void remove(Inode inode) throws ConditionFailedException {
     long id = inode.getId();
     if (inode.hasExtras()) {

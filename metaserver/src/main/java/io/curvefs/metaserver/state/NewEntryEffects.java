@@ -1,18 +1,18 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.proto.InodeExtras;
-import io.curvefs.slice.ExtentOverlay;
-import io.curvefs.proto.Chunk;
-import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.proto.IndexedChunk;
-import java.util.List;
-import io.curvefs.proto.Xattr;
-import io.curvefs.proto.InsertEntries;
-import java.util.ArrayList;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.InsertEntries;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.Xattr;
+import io.curvefs.slice.ExtentOverlay;
+import java.util.ArrayList;
+import java.util.List;
 
 /** Applies a batch of new entries: their names, inodes, chunks and extended attributes. */
 final class NewEntryEffects {

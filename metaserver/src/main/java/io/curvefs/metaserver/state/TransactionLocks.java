@@ -49,7 +49,7 @@ public final class TransactionLocks {
               .map(inode -> RowKeys.inode(fileSystem, inode))
               .toList();
       case INSERT_ENTRIES -> List.of(); // never part of a transaction; checks the locks itself
-case SET_TREES -> List.of(); // has no precondition
+      case SET_TREES -> List.of(); // has no precondition
       case HOLD_RENAME_LOCK -> List.of(RowKeys.renameLock(fileSystem));
       case SET_ATTRIBUTES,
           COMMIT_EXTENTS,

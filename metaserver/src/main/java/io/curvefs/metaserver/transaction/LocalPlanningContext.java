@@ -65,7 +65,7 @@ public class LocalPlanningContext implements PlanningContext {
   }
 
   @Override
-public final boolean isLocal(int partition) throws StatusException {
+  public final boolean isLocal(int partition) throws StatusException {
     return placement.groupOf(fileSystem, partition).equals(group.id());
   }
 

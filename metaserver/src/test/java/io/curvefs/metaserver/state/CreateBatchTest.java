@@ -1,37 +1,38 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.proto.Timestamp;
-import io.curvefs.proto.IndexedChunk;
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.Extent;
-import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.SetQuota;
-import io.curvefs.proto.Slice;
-import io.curvefs.proto.NewEntry;
-import io.curvefs.metaserver.testing.Invariants;
-import io.curvefs.proto.PrepareTransaction;
-import io.curvefs.proto.InsertDentry;
-import io.curvefs.proto.Quota;
-import com.google.protobuf.ByteString;
-import io.curvefs.proto.VolumeStorage;
-import io.curvefs.proto.Effect;
-import io.curvefs.proto.LogEntry;
-import io.curvefs.proto.Chunk;
-import io.curvefs.proto.Xattr;
-import io.curvefs.proto.Outcome;
-import io.curvefs.proto.ParticipateReply;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.proto.AskShared;
-import java.util.List;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.CreateBatch;
-import io.curvefs.proto.FileType;
-import io.curvefs.proto.TransactionId;
-import org.junit.jupiter.api.Test;
-import java.util.stream.Stream;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.testing.Invariants;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InsertDentry;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.PrepareTransaction;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.SetQuota;
+import io.curvefs.proto.Slice;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.proto.Xattr;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 
 /** Plans and applies batches of creates, without Raft. */
 class CreateBatchTest {
@@ -70,7 +71,9 @@ class CreateBatchTest {
     machine.execute(
         MutateRequest.newBuilder()
             .setSetQuota(
-                SetQuota.newBuilder().setDirectory(ROOT).setQuota(Quota.newBuilder().setBytesMax(999))));
+                SetQuota.newBuilder()
+                    .setDirectory(ROOT)
+                    .setQuota(Quota.newBuilder().setBytesMax(999))));
     NewEntry.Builder tagged =
         file("b", 8).addXattrs(Xattr.newBuilder().setName(name("user.a")).setValue(name("1")));
     tagged.getInodeBuilder().setNlink(9).setAllocated(9).getExtrasBuilder().addTrees(77);

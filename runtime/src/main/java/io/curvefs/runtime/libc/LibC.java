@@ -101,13 +101,11 @@ public interface LibC {
 
   int madvise(long address, long length, int advice);
 
-  
-long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
+  long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
 
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
-  
-/** The time is seconds and nanoseconds. */
+  /** The time is seconds and nanoseconds. */
   int clock_gettime(int clock, @Out long[] time);
 
   long sysconf(int name);
