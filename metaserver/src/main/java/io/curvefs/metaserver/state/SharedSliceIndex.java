@@ -83,18 +83,21 @@ public final class SharedSliceIndex {
     byte[] prefix = RowKeys.sharedSlice(fileSystem, slice.getId());
     int used = 0;
     byte[] after = null;
-    while (used != slice.getBlocks()) {
-      List<RowView.Row> some = rows.scan(prefix, after, ROWS_PER_SCAN);
+    // The first row usually decides, however many clones the slice has.
+    for (int limit = 2; ; limit = ROWS_PER_SCAN) {
+      List<RowView.Row> some = rows.scan(prefix, after, limit);
       for (RowView.Row row : some) {
         if (rows.get(RowKeys.inode(fileSystem, RowKeys.inodeOfSharedSlice(row.key()))) != null) {
           used |= RowView.parse(row.value(), Slice.parser()).getBlocks() & slice.getBlocks();
         }
+        if (used == slice.getBlocks()) {
+          return used;
+        }
         after = row.key();
       }
-      if (some.size() < ROWS_PER_SCAN) {
-        break;
+      if (some.size() < limit) {
+        return used;
       }
     }
-    return used;
   }
 }
