@@ -1,5 +1,6 @@
 package io.curvefs.cli.trash;
 
+import java.time.Instant;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
@@ -28,7 +29,10 @@ public record TrashEntry(ByteString path, Inode inode) {
     return new InodeId(inode.getTrashed().getParent());
   }
 
-  public boolean isDirectory() {
+  /** Returns when it was deleted, by the clock of a metaserver. */
+public Instant deleted() { return Instant.ofEpochMilli(inode.getTrashed().getTime()); }
+
+public boolean isDirectory() {
     return inode.getType() == FileType.DIRECTORY;
   }
 

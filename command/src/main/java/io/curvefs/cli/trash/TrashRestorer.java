@@ -1,5 +1,6 @@
 package io.curvefs.cli.trash;
 
+import java.time.Instant;
 import io.curvefs.client.meta.TrashClient;
 import io.curvefs.client.meta.TrashEntryIterator;
 import io.curvefs.error.StatusException;
@@ -20,15 +21,19 @@ import java.util.function.BiConsumer;
 public final class TrashRestorer {
   private final TrashClient trash;
   private final BiConsumer<TrashEntry, StatusException> onFailure;
-  private TrashTotals restored = TrashTotals.NONE;
+  private final Instant since;
+private final DeletionTimes times = new DeletionTimes();
+private TrashTotals restored = TrashTotals.NONE;
 
   /**
    * Creates a restorer.
    *
-   * @param onFailure receives each entry that could not be restored, with the reason: EEXIST if the
+   * @param since what was deleted from a directory before this time stays in the trash
+ * @param onFailure receives each entry that could not be restored, with the reason: EEXIST if the
    *     name is taken, ENOENT if it is no longer in the trash, ESTALE if the directory is gone
    */
-  public TrashRestorer(TrashClient trash, BiConsumer<TrashEntry, StatusException> onFailure) {
+  public TrashRestorer(TrashClient trash, Instant since, BiConsumer<TrashEntry, StatusException> onFailure) {
+this.since = since;
     this.trash = trash;
     this.onFailure = onFailure;
   }
@@ -38,7 +43,10 @@ public final class TrashRestorer {
     return restored;
   }
 
-  /** Restores an entry under its original name in the given directory. */
+  /** Returns when the restored entries had been deleted. */
+DeletionTimes times() { return times; }
+
+/** Restores an entry under its original name in the given directory. */
   public void restore(TrashEntry removed, InodeId directory) throws StatusException {
     restoreContents(restore(directory, List.of(removed)));
   }
@@ -52,7 +60,7 @@ public final class TrashRestorer {
       throws StatusException {
     try {
       trash.restore(directory, some.stream().map(TrashEntry::id).toList());
-      some.forEach(removed -> restored = restored.plus(removed.inode()));
+      for (TrashEntry removed : some) {restored = restored.plus(removed.inode()); times.add(removed.deleted());}
       return some;
     } catch (StatusException e) {
       switch (e.errorCode()) {
@@ -88,6 +96,7 @@ public final class TrashRestorer {
     TrashEntryIterator names = trash.names(directory.id());
     for (List<Inode> same = names.next(); !same.isEmpty(); same = names.next()) {
       TrashEntry last = TrashEntry.in(directory.path(), same.get(0));
+if (last.deleted().isBefore(since)) {continue;}
       List<TrashEntry> some =
           waiting.computeIfAbsent(trash.groupOf(last.id()), group -> new ArrayList<>());
       some.add(last);
