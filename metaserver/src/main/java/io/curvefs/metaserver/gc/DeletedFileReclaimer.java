@@ -2,7 +2,6 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.store.RowKeys;
@@ -11,14 +10,11 @@ import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FreeChunks;
 import io.curvefs.proto.LogEntry;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Quarantines the volume blocks of deleted files, with a bounded number of chunks and extents per
- * entry. Crash-safe: the remaining work is recorded in the rows. Single-threaded.
+ * entry. Crash-safe: the remaining work is recorded in the rows.
  */
 final class DeletedFileReclaimer {
   private static final int CHUNKS_PER_STEP = 1000;
@@ -26,10 +22,7 @@ final class DeletedFileReclaimer {
   /** A step ends with the chunk that reaches this many extents. */
   private static final int EXTENTS_PER_STEP = 4000;
 
-  private record CursorKey(GroupId group, int fileSystem) {}
-
-  /** The row after which the next step resumes, so that it does not step over tombstones. */
-  private final Map<CursorKey, byte @Nullable []> resumeAfter = new HashMap<>();
+  private final QueueScanner queues = new QueueScanner();
 
   /**
    * Frees a batch of chunks of one file system in one group.
@@ -40,9 +33,9 @@ final class DeletedFileReclaimer {
     FreeChunks.Builder free = FreeChunks.newBuilder();
     int extents = 0;
     boolean more = false;
-    CursorKey cursorKey = new CursorKey(group.id(), fileSystem);
-    byte[] after = resumeAfter.remove(cursorKey);
-    List<Row> garbage = group.rows().scan(RowKeys.garbage(fileSystem), after, CHUNKS_PER_STEP);
+    QueueScanner.QueuePage page =
+        queues.next(group.id(), group.rows(), RowKeys.garbage(fileSystem), CHUNKS_PER_STEP);
+    List<Row> garbage = page.rows();
     for (Row file : garbage) {
       int room = CHUNKS_PER_STEP - free.getChunkKeysCount();
       byte[] prefix = RowKeys.chunks(fileSystem, RowKeys.inodeOf(file.key()));
@@ -58,14 +51,24 @@ final class DeletedFileReclaimer {
         break;
       }
       free.addGarbageKeys(ByteString.copyFrom(file.key()));
-      after = file.key();
     }
-    if (free.getChunkKeysCount() + free.getGarbageKeysCount() > 0) {
-      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setFreeChunks(free));
-    }
+    List<ByteString> chunks = free.getChunkKeysList();
+    List<ByteString> files = free.getGarbageKeysList();
+    BlockingProposer.proposeYielding(
+        group,
+        leadership,
+        chunks.size() + files.size(),
+        (from, to) ->
+            LogEntry.newBuilder()
+                .setFreeChunks(
+                    FreeChunks.newBuilder()
+                        .addAllChunkKeys(BlockingProposer.within(chunks, from, to))
+                        .addAllGarbageKeys(
+                            BlockingProposer.within(
+                                files, from - chunks.size(), to - chunks.size()))));
     more |= garbage.size() == CHUNKS_PER_STEP;
     if (more) {
-      resumeAfter.put(cursorKey, after);
+      page.resumeAt(files.size());
     }
     return more;
   }

@@ -2,7 +2,6 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.state.SharedSliceIndex;
@@ -20,9 +19,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.slice.BlockSet;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,13 +38,7 @@ final class GarbageCollector {
   private final ObjectStoreProvider stores;
   private final CloneReferenceCheck shared;
 
-  private record CursorKey(GroupId group, int fileSystem) {}
-
-  /**
-   * The row after which the next scan resumes. A scan from the start would step over the tombstone
-   * of every row collected so far, and retry first the objects that could not be deleted.
-   */
-  private final Map<CursorKey, byte @Nullable []> resumeAfter = new HashMap<>();
+  private final QueueScanner queues = new QueueScanner();
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
     this.shared = shared;
@@ -73,23 +64,27 @@ final class GarbageCollector {
    */
   boolean collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
-    CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
-    byte[] after = resumeAfter.remove(cursorKey);
-    List<Row> garbage =
-        group.rows().scan(RowKeys.garbage(fileSystem.getId()), after, GARBAGE_PER_ROUND);
+    QueueScanner.QueuePage page =
+        queues.next(
+            group.id(), group.rows(), RowKeys.garbage(fileSystem.getId()), GARBAGE_PER_ROUND);
+    List<Row> garbage = page.rows();
+    int finished = garbage.size();
     List<GarbageBatch> steps = new ArrayList<>();
-    for (Row row : garbage) {
+    for (int i = 0; i < garbage.size(); i++) {
+      Row row = garbage.get(i);
       if (!leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))) {
-        steps.add(step(group, row));
+        GarbageBatch step = step(group, row);
+        finished = step.last ? finished : Math.min(finished, i);
+        steps.add(step);
       }
     }
     if (!excludeReferenced(fileSystem, steps)) {
       steps.removeIf(GarbageBatch::areShared);
+      finished = garbage.size();
     }
-    boolean unfinished = !steps.stream().allMatch(GarbageBatch::last);
-    boolean more = unfinished || garbage.size() == GARBAGE_PER_ROUND;
+    boolean more = garbage.size() == GARBAGE_PER_ROUND || finished < garbage.size();
     if (more) {
-      resumeAfter.put(cursorKey, unfinished ? after : garbage.get(garbage.size() - 1).key());
+      page.resumeAt(finished);
     }
     if (group.leadership() != leadership) {
       // the next leader's compactions may be about to use objects that appear to be garbage
@@ -101,11 +96,22 @@ final class GarbageCollector {
     DeletionResult deletion = delete(fileSystem, steps);
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
-    if (forget.getKeysCount() + forget.getChunkKeysCount() > 0) {
-      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setForgetGarbage(forget));
-    }
+    List<ByteString> chunks = forget.getChunkKeysList();
+    List<ByteString> files = forget.getKeysList();
+    BlockingProposer.proposeYielding(
+        group,
+        leadership,
+        chunks.size() + files.size(),
+        (from, to) ->
+            LogEntry.newBuilder()
+                .setForgetGarbage(
+                    ForgetGarbage.newBuilder()
+                        .addAllChunkKeys(BlockingProposer.within(chunks, from, to))
+                        .addAllKeys(
+                            BlockingProposer.within(
+                                files, from - chunks.size(), to - chunks.size()))));
     if (deletion.refusal != null) {
-      resumeAfter.put(cursorKey, steps.get(deletion.tried - 1).row.key());
+      page.resumeAt(garbage.indexOf(steps.get(deletion.tried - 1).row) + 1);
       throw new ObjectStoreException(
           deletion.refusal.kind(),
           "cannot delete unreferenced objects in the bucket of file system '"

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import java.util.ArrayList;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
@@ -22,37 +23,31 @@ import java.util.Map;
 final class OrphanReclaimer {
   private static final int ORPHANS_PER_STEP = 1000;
 
-  /** The last orphan scanned in each group. If absent, the scan starts at the first. */
-  private final Map<GroupId, byte[]> lastScanned = new HashMap<>();
+  private final QueueScanner queues = new QueueScanner();
 
-  /**
+/**
    * Scans a batch of a group's orphans and removes those that are not open.
    *
    * @return whether more orphans remain in this pass
    */
   boolean reclaim(DataGroup group, LeaderState leadership) throws StatusException {
     leadership.opens().releaseRetained(System.nanoTime());
-    List<Row> orphans =
-        group.rows().scan(RowKeys.orphans(), lastScanned.get(group.id()), ORPHANS_PER_STEP);
-    boolean more = orphans.size() == ORPHANS_PER_STEP;
-    if (more) {
-      lastScanned.put(group.id(), orphans.get(orphans.size() - 1).key());
-    } else {
-      lastScanned.remove(group.id());
-    }
-    Map<Integer, ReclaimOrphans.Builder> reclaimable = new HashMap<>();
-    for (Row row : orphans) {
+    QueueScanner.QueuePage page = queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
+List<Row> orphans = page.rows();
+boolean more = orphans.size() == ORPHANS_PER_STEP;
+if (more) { page.resumeAt(orphans.size()); }
+Map<Integer, List<Long>> reclaimable = new HashMap<>();
+for (Row row : orphans) {
       int fileSystem = RowKeys.fileSystemOf(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOf(row.key()));
       if (!leadership.opens().mayBeOpen(new OpenFileTable.FileKey(fileSystem, inode))) {
         reclaimable
-            .computeIfAbsent(fileSystem, f -> ReclaimOrphans.newBuilder().setFileSystem(f))
-            .addInodes(inode.value());
+            .computeIfAbsent(fileSystem, f -> new ArrayList<>()).add(inode.value());
       }
     }
-    for (ReclaimOrphans.Builder some : reclaimable.values()) {
-      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setReclaimOrphans(some));
-    }
-    return more;
+    for (Map.Entry<Integer, List<Long>> some : reclaimable.entrySet()) {
+BlockingProposer.proposeYielding(group, leadership, some.getValue().size(), (from, to) -> LogEntry.newBuilder().setReclaimOrphans(ReclaimOrphans.newBuilder().setFileSystem(some.getKey()).addAllInodes(some.getValue().subList(from, to))));
+}
+return more;
   }
 }

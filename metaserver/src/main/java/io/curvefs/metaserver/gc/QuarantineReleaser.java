@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import java.util.Arrays;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
@@ -51,6 +52,9 @@ final class QuarantineReleaser {
   private static final class TermSamples {
     final LeaderState leadership;
     Deque<AppliedIndexSample> samples = new ArrayDeque<>();
+
+/** By file system, the key up to which all rows are released. New rows have greater keys. */
+final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
 
     TermSamples(LeaderState leadership) {
       this.leadership = leadership;
@@ -122,7 +126,7 @@ final class QuarantineReleaser {
     }
     ReleaseQuarantine.Builder release =
         ReleaseQuarantine.newBuilder().setFileSystem(fileSystem.getId());
-    List<Row> some = group.rows().scan(RowKeys.quarantine(fileSystem.getId()), null, ROWS_PER_STEP);
+    List<Row> some = group.rows().scan(RowKeys.quarantine(fileSystem.getId()), watch.releasedUpTo.get(fileSystem.getId()), ROWS_PER_STEP);
     long blocks = 0;
     for (Row row : some) {
       if (blocks >= BLOCKS_PER_STEP) {
@@ -137,11 +141,13 @@ final class QuarantineReleaser {
       }
     }
     if (release.getKeysCount() > 0) {
-      BlockingProposer.propose(
-          group, leadership, LogEntry.newBuilder().setReleaseQuarantine(release));
+      BlockingProposer.proposeYielding(group, leadership, release.getKeysCount(), (from, to) -> LogEntry.newBuilder().setReleaseQuarantine(ReleaseQuarantine.newBuilder().setFileSystem(fileSystem.getId()).addAllKeys(release.getKeysList().subList(from, to))));
       // release entries that were abandoned earlier precede this one in the log
-      leadership.discards().released();
+leadership.discards().released();
     }
-    return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
+    for (int i = 0; i < release.getKeysCount() && Arrays.equals(release.getKeys(i).toByteArray(), some.get(i).key()); i++) {
+watch.releasedUpTo.put(fileSystem.getId(), some.get(i).key());
+}
+return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
   }
 }

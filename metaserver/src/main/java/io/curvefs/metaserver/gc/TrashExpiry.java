@@ -11,6 +11,7 @@ import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.state.TrashRows;
 import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.FileSystem;
@@ -65,9 +66,7 @@ final class TrashExpiry {
   private final WallClock clock;
   private final LongSupplier nanoTime;
   private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
-
-  /** The item after which expiry resumes, so that it does not step over its own tombstones. */
-  private final Map<CursorKey, TrashRows.TrashedInode> resumeAfter = new HashMap<>();
+  private final QueueScanner queues = new QueueScanner();
 
   /** The trusted offset of the wall clock from the monotonic clock. */
   private long trustedOffset;
@@ -79,8 +78,6 @@ final class TrashExpiry {
   private long observedOffset;
 
   private long seenSince;
-
-  private record CursorKey(GroupId group, int fileSystem) {}
 
   private record SearchKey(GroupId group, int fileSystem, String poolSet) {}
 
@@ -135,18 +132,19 @@ final class TrashExpiry {
   boolean expire(DataGroup group, LeaderState leadership, FileSystem fileSystem)
       throws StatusException {
     long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
-    CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
-    List<TrashRows.TrashedInode> oldest =
-        new TrashRows(group.rows(), fileSystem.getId())
-            .byAge(resumeAfter.remove(cursorKey), INODES_PER_STEP);
+    QueueScanner.QueuePage oldest =
+        queues.next(
+            group.id(), group.rows(), RowKeys.trashedTimes(fileSystem.getId()), INODES_PER_STEP);
     EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(until);
-    oldest.stream()
-        .filter(aged -> aged.time() <= until)
-        .forEach(aged -> add(empty, group, fileSystem, aged.inode()));
+    for (RowView.Row row : oldest.rows()) {
+      if (RowKeys.timeOfTrashed(row.key()) <= until) {
+        add(empty, group, fileSystem, new InodeId(RowKeys.inodeOfTrashed(row.key())));
+      }
+    }
     propose(group, leadership, fileSystem, empty);
     boolean more = empty.getInodesCount() == INODES_PER_STEP;
     if (more) {
-      resumeAfter.put(cursorKey, oldest.get(oldest.size() - 1));
+      oldest.resumeAt(INODES_PER_STEP);
     }
     return more;
   }
@@ -251,15 +249,20 @@ final class TrashExpiry {
   private static void propose(
       DataGroup group, LeaderState leadership, FileSystem fileSystem, EmptyTrash.Builder empty)
       throws StatusException {
-    if (empty.getInodesCount() > 0) {
-      BlockingProposer.propose(
-          group,
-          leadership,
-          LogEntry.newBuilder()
-              .setMutation(
-                  Mutation.newBuilder()
-                      .setFileSystem(fileSystem.getId())
-                      .addEffects(Effect.newBuilder().setEmptyTrash(empty))));
-    }
+    BlockingProposer.proposeYielding(
+        group,
+        leadership,
+        empty.getInodesCount(),
+        (from, to) ->
+            LogEntry.newBuilder()
+                .setMutation(
+                    Mutation.newBuilder()
+                        .setFileSystem(fileSystem.getId())
+                        .addEffects(
+                            Effect.newBuilder()
+                                .setEmptyTrash(
+                                    EmptyTrash.newBuilder()
+                                        .setUntil(empty.getUntil())
+                                        .addAllInodes(empty.getInodesList().subList(from, to))))));
   }
 }

@@ -46,15 +46,18 @@ public final class DataGroup {
       Outcome.newBuilder().setKind(Outcome.Kind.CONFLICT).build();
 
   private final RaftGroup<Outcome> raft;
-  private final LongAdder requests = new LongAdder();
+  private final ForegroundLoad foreground;
+private final LongAdder requests = new LongAdder();
   private volatile @Nullable LeaderState leadership;
 
   /**
    * Wraps a Raft group.
    *
    * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
+   * @param foreground shared by all groups of this server
    */
-  public DataGroup(RaftGroup<Outcome> raft, Predicate<SessionId> mayHaveLeases) {
+  public DataGroup(RaftGroup<Outcome> raft, Predicate<SessionId> mayHaveLeases, ForegroundLoad foreground) {
+this.foreground = foreground;
     this.raft = raft;
     raft.listen(
         new LeadershipListener() {
@@ -86,7 +89,9 @@ public final class DataGroup {
     return requests.sum();
   }
 
-  public GroupId id() {
+  public ForegroundLoad foreground() { return foreground; }
+
+public GroupId id() {
     return raft.id();
   }
 

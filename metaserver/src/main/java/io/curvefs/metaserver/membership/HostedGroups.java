@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.membership;
 
+import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.group.ForegroundLoad;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
@@ -46,7 +48,8 @@ public final class HostedGroups implements AutoCloseable {
   private final Coordinator coordinator;
   private final Predicate<SessionId> mayHaveLeases;
   private final Map<GroupId, DataGroup> groups = new ConcurrentHashMap<>();
-  private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
+  private final ForegroundLoad foreground = new ForegroundLoad(System::nanoTime);
+private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
 
   /**
    * Creates an empty set of groups.
@@ -88,10 +91,10 @@ public final class HostedGroups implements AutoCloseable {
       coordinator.attachReplica(raft);
       return;
     }
-    RaftGroup<Outcome> raft =
-        host.startGroup(
-            id, directory.group(id), members, new PartitionReplica(), metrics.group(id));
-    DataGroup group = new DataGroup(raft, mayHaveLeases);
+    PartitionReplica replica = new PartitionReplica();
+LogEntryApplier<Outcome> applier = (entry, index, rows) -> { foreground.record(entry); return replica.apply(entry, index, rows); };
+RaftGroup<Outcome> raft = host.startGroup( id, directory.group(id), members, applier, metrics.group(id));
+    DataGroup group = new DataGroup(raft, mayHaveLeases, foreground);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);

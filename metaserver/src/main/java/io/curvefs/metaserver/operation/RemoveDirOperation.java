@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -21,22 +22,26 @@ final class RemoveDirOperation {
     if (dentry.getType() != FileType.DIRECTORY) {
       throw new StatusException(ErrorCode.ENOTDIR);
     }
-    InodeId child = OperationChecks.id(dentry.getChild());
+    MutationPlan.Builder plan = MutationPlan.builder();
+addSteps(plan, parent, remove.getName(), dentry, context);
+return plan.parent(parent).build();
+}
+
+/** Adds the effects that remove an existing entry of a directory, which must be empty. */
+static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, PlanningContext context) throws StatusException, CannotPlanYetException {
+InodeId child = OperationChecks.id(dentry.getChild());
     if (OperationChecks.inode(context, child).getEntries() != 0) {
       throw new StatusException(ErrorCode.ENOTEMPTY);
     }
-    return MutationPlan.builder()
-        .step(child, new InodeRemovalEffects(child, parent, remove.getName()).ofDirectory(context))
+    plan.step(child, new InodeRemovalEffects(child, parent, name).ofDirectory(context))
         .step(
             parent,
             Effect.newBuilder()
                 .setRemoveDentry(
                     RemoveDentry.newBuilder()
                         .setParent(parent.value())
-                        .setName(remove.getName())
+                        .setName(name)
                         .setChild(child.value())
-                        .setType(FileType.DIRECTORY)))
-        .parent(parent)
-        .build();
+                        .setType(FileType.DIRECTORY)));
   }
 }

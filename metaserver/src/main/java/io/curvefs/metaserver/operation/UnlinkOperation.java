@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -21,20 +22,24 @@ final class UnlinkOperation {
     if (dentry.getType() == FileType.DIRECTORY) {
       throw new StatusException(ErrorCode.EISDIR);
     }
-    InodeId child = OperationChecks.id(dentry.getChild());
-    return MutationPlan.builder()
-        .step(
+    MutationPlan.Builder plan = MutationPlan.builder();
+addSteps(plan, parent, unlink.getName(), dentry, context);
+return plan.reply(OperationChecks.id(dentry.getChild()), null).parent(parent).build();
+}
+
+/** Adds the effects that remove an existing entry of a file. */
+static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, PlanningContext context) throws StatusException {
+InodeId child = OperationChecks.id(dentry.getChild());
+plan
+.step(
             parent,
             Effect.newBuilder()
                 .setRemoveDentry(
                     RemoveDentry.newBuilder()
                         .setParent(parent.value())
-                        .setName(unlink.getName())
+                        .setName(name)
                         .setChild(child.value())
                         .setType(dentry.getType())))
-        .step(child, new InodeRemovalEffects(child, parent, unlink.getName()).ofFile(context))
-        .reply(child, null)
-        .parent(parent)
-        .build();
+        .step(child, new InodeRemovalEffects(child, parent, name).ofFile(context));
   }
 }

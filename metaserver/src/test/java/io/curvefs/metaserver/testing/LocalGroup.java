@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.testing;
 
+import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
@@ -41,7 +42,8 @@ public final class LocalGroup implements AutoCloseable {
   private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
   private final HostPort address;
   private final RaftHost host;
-  private DataGroup group;
+  private final ForegroundLoad foreground = new ForegroundLoad(() -> 0);
+private DataGroup group;
 
   public LocalGroup(Path directory) throws Exception {
     this(directory, new GroupId(1));
@@ -64,7 +66,7 @@ public final class LocalGroup implements AutoCloseable {
   private void start() throws Exception {
     group =
         new DataGroup(
-            startGroup(id, host, address, directory, new PartitionReplica()), session -> false);
+            startGroup(id, host, address, directory, new PartitionReplica()), session -> false, foreground);
     while (group.leadership() == null) {
       if (Thread.interrupted()) {
         throw new AssertionError("the group has no leader in time");
