@@ -6,12 +6,17 @@ import io.curvefs.cli.paths.DirectoryPathResolver;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.tree.RemoveJob;
+import io.curvefs.client.tree.TreeCaller;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetXattr;
 import io.grpc.Status;
 import java.io.IOException;
@@ -28,6 +33,7 @@ import org.jspecify.annotations.Nullable;
 final class CsiVolumeDirectory implements AutoCloseable {
   private static final ByteString MARK = ByteString.copyFromUtf8("trusted.csi.volume");
   private static final int PARENT_MODE = 0755;
+  private static final int REMOVAL_THREADS = 8;
 
   private final CsiVolumeHandle handle;
   private final MetaClient meta;
@@ -157,7 +163,20 @@ final class CsiVolumeDirectory implements AutoCloseable {
     if (directory != null) {
       requireMark(directory, Status.Code.FAILED_PRECONDITION);
       InodeId parent = new InodeId(namespace.attributes(directory).parent());
-      TreeRemover.remove(namespace, parent, name(), directory);
+      RemoveTree tree = RemoveTree.newBuilder().setName(name()).build();
+      try {
+        new TreeJobContext(TreeCaller.ROOT, parent, REMOVAL_THREADS)
+            .run(new RemoveJob(namespace, tree, (from, removed) -> {}));
+      } catch (TreeJobException e) {
+        throw new StatusException(
+            ErrorCode.ofCode(e.problem().getErrno()), String.valueOf(e.getMessage()));
+      }
+      if (find() != null) {
+        throw new CsiException(
+            Status.Code.FAILED_PRECONDITION,
+            "%s is still being written to: stop its writers; a retry removes the rest"
+                .formatted(handle));
+      }
     }
   }
 

@@ -1,12 +1,10 @@
 package io.curvefs.cli.trash;
 
-import io.curvefs.cli.support.PointInTime;
-import java.time.ZonedDateTime;
-import java.time.ZoneId;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.FileSystemCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.PointInTime;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.client.meta.MetaClient;
@@ -20,6 +18,8 @@ import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Instant;
+import java.time.ZoneId;
+import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -154,12 +154,13 @@ public final class TrashCommand {
         "If several entries had the same name, the most recently deleted one is"
             + " restored. For a directory that still exists, the entries deleted below it are"
             + " restored.",
-"Without --since, this includes entries that were deleted long before their directory."
-}, footerHeading = "%nExamples:%n",
+        "Without --since, this includes entries that were deleted long before their directory."
+      },
+      footerHeading = "%nExamples:%n",
       footer = {
         "  curvefs trash restore train /images/a.jpg --meta HOST1:6700",
         "  curvefs trash restore train /run1 --since 10m --meta HOST1:6700   undo a recent rm -r",
-"  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
+        "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
             + " /notes exists"
       })
   static final class RestoreTrashCommand extends FileSystemCommand {
@@ -183,38 +184,48 @@ public final class TrashCommand {
             "Choose among entries with the same name; 'list --json' shows their inode numbers.")
     private @Nullable Long inode;
 
-    @Option(names = "--since", paramLabel = "TIME", description = "Only entries deleted at or after this time, such as 10m, '2 hours ago', 14:05,"
- + " yesterday or '2026-03-01 14:05:30'.")
-private @Nullable String sinceText;
+    @Option(
+        names = "--since",
+        paramLabel = "TIME",
+        description =
+            "Only entries deleted at or after this time, such as 10m, '2 hours ago', 14:05,"
+                + " yesterday or '2026-03-01 14:05:30'.")
+    private @Nullable String sinceText;
 
-private Instant since = Instant.MIN;
-private int failures;
+    private Instant since = Instant.MIN;
+    private int failures;
 
     @Override
     public Integer call() throws IOException {
-      if (sinceText != null) { since = PointInTime.parse("--since", sinceText, ZonedDateTime.now(ZoneId.systemDefault())); }
-try (MetaClient meta = connect(name, "curvefs trash restore")) {
+      if (sinceText != null) {
+        since = PointInTime.parse("--since", sinceText, ZonedDateTime.now(ZoneId.systemDefault()));
+      }
+      try (MetaClient meta = connect(name, "curvefs trash restore")) {
         TrashTree tree = tree(meta);
         TrashRestorer restorer = new TrashRestorer(meta.trash(), since, this::reportFailure);
         for (String path : paths) {
           restore(tree, restorer, path);
         }
         System.out.println("restored " + formatTotals(restorer.restored()));
-if (sinceText == null) { restorer.times().lastRemoval().ifPresent(RestoreTrashCommand::suggestSince); }
+        if (sinceText == null) {
+          restorer.times().lastRemoval().ifPresent(RestoreTrashCommand::suggestSince);
+        }
       }
       return failures == 0 ? 0 : 1;
     }
 
     private static void suggestSince(DeletionTimes.LastRemoval last) {
-System.out.printf("%d of them had been deleted before the last removal; --since '%s' restores only the last removal%n", last.earlier(), TimeFormat.LOCAL.format(last.start()));
-}
+      System.out.printf(
+          "%d of them had been deleted before the last removal; --since '%s' restores only the last removal%n",
+          last.earlier(), TimeFormat.LOCAL.format(last.start()));
+    }
 
-private void restore(TrashTree tree, TrashRestorer restorer, String path) throws IOException {
+    private void restore(TrashTree tree, TrashRestorer restorer, String path) throws IOException {
       InodeId directory = to == null ? null : directory(tree, to);
       List<TrashEntry> had =
           tree.at(bytes(path)).stream()
               .filter(removed -> inode == null || removed.inode().getId() == inode)
-.filter(removed -> !removed.deleted().isBefore(since))
+              .filter(removed -> !removed.deleted().isBefore(since))
               .toList();
       if (!had.isEmpty()) {
         TrashEntry last = had.get(0);
@@ -226,13 +237,23 @@ private void restore(TrashTree tree, TrashRestorer restorer, String path) throws
         tree.visitBelow(
             bytes(path),
             same -> {
-              if (!same.get(0).deleted().isBefore(since)) { found[0]++; restorer.restore(same.get(0), same.get(0).parent()); }
+              if (!same.get(0).deleted().isBefore(since)) {
+                found[0]++;
+                restorer.restore(same.get(0), same.get(0).parent());
+              }
             });
       }
       if (found[0] == 0) {
         failures++;
         System.err.println(
-            "curvefs: %s %s: see 'curvefs trash list %s'".formatted(path, sinceText == null ? "is not in the trash" : "has nothing in the trash that was deleted since " + TimeFormat.LOCAL.format(since), name));
+            "curvefs: %s %s: see 'curvefs trash list %s'"
+                .formatted(
+                    path,
+                    sinceText == null
+                        ? "is not in the trash"
+                        : "has nothing in the trash that was deleted since "
+                            + TimeFormat.LOCAL.format(since),
+                    name));
       }
     }
 

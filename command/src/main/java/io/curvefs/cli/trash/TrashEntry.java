@@ -1,11 +1,11 @@
 package io.curvefs.cli.trash;
 
-import java.time.Instant;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import java.time.Instant;
 
 /**
  * A file or directory in the trash.
@@ -30,9 +30,11 @@ public record TrashEntry(ByteString path, Inode inode) {
   }
 
   /** Returns when it was deleted, by the clock of a metaserver. */
-public Instant deleted() { return Instant.ofEpochMilli(inode.getTrashed().getTime()); }
+  public Instant deleted() {
+    return Instant.ofEpochMilli(inode.getTrashed().getTime());
+  }
 
-public boolean isDirectory() {
+  public boolean isDirectory() {
     return inode.getType() == FileType.DIRECTORY;
   }
 

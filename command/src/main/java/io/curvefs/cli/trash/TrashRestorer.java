@@ -1,12 +1,12 @@
 package io.curvefs.cli.trash;
 
-import java.time.Instant;
 import io.curvefs.client.meta.TrashClient;
 import io.curvefs.client.meta.TrashEntryIterator;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -22,18 +22,19 @@ public final class TrashRestorer {
   private final TrashClient trash;
   private final BiConsumer<TrashEntry, StatusException> onFailure;
   private final Instant since;
-private final DeletionTimes times = new DeletionTimes();
-private TrashTotals restored = TrashTotals.NONE;
+  private final DeletionTimes times = new DeletionTimes();
+  private TrashTotals restored = TrashTotals.NONE;
 
   /**
    * Creates a restorer.
    *
    * @param since what was deleted from a directory before this time stays in the trash
- * @param onFailure receives each entry that could not be restored, with the reason: EEXIST if the
+   * @param onFailure receives each entry that could not be restored, with the reason: EEXIST if the
    *     name is taken, ENOENT if it is no longer in the trash, ESTALE if the directory is gone
    */
-  public TrashRestorer(TrashClient trash, Instant since, BiConsumer<TrashEntry, StatusException> onFailure) {
-this.since = since;
+  public TrashRestorer(
+      TrashClient trash, Instant since, BiConsumer<TrashEntry, StatusException> onFailure) {
+    this.since = since;
     this.trash = trash;
     this.onFailure = onFailure;
   }
@@ -44,9 +45,11 @@ this.since = since;
   }
 
   /** Returns when the restored entries had been deleted. */
-DeletionTimes times() { return times; }
+  DeletionTimes times() {
+    return times;
+  }
 
-/** Restores an entry under its original name in the given directory. */
+  /** Restores an entry under its original name in the given directory. */
   public void restore(TrashEntry removed, InodeId directory) throws StatusException {
     restoreContents(restore(directory, List.of(removed)));
   }
@@ -60,7 +63,10 @@ DeletionTimes times() { return times; }
       throws StatusException {
     try {
       trash.restore(directory, some.stream().map(TrashEntry::id).toList());
-      for (TrashEntry removed : some) {restored = restored.plus(removed.inode()); times.add(removed.deleted());}
+      for (TrashEntry removed : some) {
+        restored = restored.plus(removed.inode());
+        times.add(removed.deleted());
+      }
       return some;
     } catch (StatusException e) {
       switch (e.errorCode()) {
@@ -96,7 +102,9 @@ DeletionTimes times() { return times; }
     TrashEntryIterator names = trash.names(directory.id());
     for (List<Inode> same = names.next(); !same.isEmpty(); same = names.next()) {
       TrashEntry last = TrashEntry.in(directory.path(), same.get(0));
-if (last.deleted().isBefore(since)) {continue;}
+      if (last.deleted().isBefore(since)) {
+        continue;
+      }
       List<TrashEntry> some =
           waiting.computeIfAbsent(trash.groupOf(last.id()), group -> new ArrayList<>());
       some.add(last);

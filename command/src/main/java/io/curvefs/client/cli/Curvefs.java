@@ -28,6 +28,7 @@ import io.curvefs.cli.server.S3Command;
 import io.curvefs.cli.stats.StatsCommand;
 import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.cli.trash.TrashCommand;
+import io.curvefs.cli.tree.RemoveCommand;
 import io.curvefs.cli.volume.VolumeCommand;
 import io.curvefs.csi.CsiCommand;
 import picocli.CommandLine.Command;
@@ -47,6 +48,7 @@ import picocli.CommandLine.Command;
       TrashCommand.class,
       QuotaCommand.class,
       CloneCommand.class,
+      RemoveCommand.class,
       InfoCommand.class,
       SummaryCommand.class,
       FsckCommand.class,

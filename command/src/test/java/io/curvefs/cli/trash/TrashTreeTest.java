@@ -1,6 +1,5 @@
 package io.curvefs.cli.trash;
 
-import java.time.Instant;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -24,6 +23,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -91,9 +91,15 @@ class TrashTreeTest {
     return ByteString.copyFromUtf8(text);
   }
 
-  private TrashRestorer restorer() { return restorer(Instant.MIN); }
+  private TrashRestorer restorer() {
+    return restorer(Instant.MIN);
+  }
 
-private TrashRestorer restorer(Instant since) { return new TrashRestorer( meta.trash(), since, (removed, reason) -> left.add(removed.text() + " " + reason.errorCode()));
+  private TrashRestorer restorer(Instant since) {
+    return new TrashRestorer(
+        meta.trash(),
+        since,
+        (removed, reason) -> left.add(removed.text() + " " + reason.errorCode()));
   }
 
   private InodeId directory(InodeId parent, String name) throws IOException {
@@ -194,23 +200,24 @@ private TrashRestorer restorer(Instant since) { return new TrashRestorer( meta.t
   }
 
   @Test
-void entries_deleted_before_the_given_time_stay_in_the_trash() throws Exception {
-InodeId top = makeTree(0);
-write(vfs.lookup(top, name("d1")), "rotated", "old");
-vfs.unlink(vfs.lookup(top, name("d1")), name("rotated"));
-removeAll(top, "d2");
-Instant since = tree.at(name("/tree/d2")).get(0).deleted().plusMillis(1);
-Thread.sleep(2);
-Map<String, String> before = whole(root, "");
-removeAll(root, "tree");
+  void entries_deleted_before_the_given_time_stay_in_the_trash() throws Exception {
+    InodeId top = makeTree(0);
+    write(vfs.lookup(top, name("d1")), "rotated", "old");
+    vfs.unlink(vfs.lookup(top, name("d1")), name("rotated"));
+    removeAll(top, "d2");
+    Instant since = tree.at(name("/tree/d2")).get(0).deleted().plusMillis(1);
+    Thread.sleep(2);
+    Map<String, String> before = whole(root, "");
+    removeAll(root, "tree");
 
-restorer(since).restore(tree.at(name("/tree")).get(0), root);
+    restorer(since).restore(tree.at(name("/tree")).get(0), root);
 
-assertThat(whole(root, "")).isEqualTo(before);
-assertThat(listed("/tree")).containsExactlyInAnyOrder("/tree/d1/rotated", "/tree/d2");
-}
+    assertThat(whole(root, "")).isEqualTo(before);
+    assertThat(listed("/tree")).containsExactlyInAnyOrder("/tree/d1/rotated", "/tree/d2");
+  }
 
-@Test void a_removed_tree_is_one_thing_and_comes_back_as_it_was() throws Exception {
+  @Test
+  void a_removed_tree_is_one_thing_and_comes_back_as_it_was() throws Exception {
     makeTree(FILES);
     Map<String, String> before = whole(root, "");
     assertThat(before).hasSize(1 + 8 * 4 + 1 + FILES);

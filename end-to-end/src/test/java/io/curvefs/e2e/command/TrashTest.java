@@ -91,23 +91,31 @@ class TrashTest {
   }
 
   @Test
-void restore_says_how_to_undo_only_the_last_removal() {
-String name = "trash-since";
-cluster.createFileSystem(name, "--trash", "7d");
-Mount mount = cluster.mount(name);
-Shell.bash(mount.root(), "for d in a b; do mkdir $d; touch $d/{old,new}; done; rm */old; sleep 1.1; rm -r a b");
+  void restore_says_how_to_undo_only_the_last_removal() {
+    String name = "trash-since";
+    cluster.createFileSystem(name, "--trash", "7d");
+    Mount mount = cluster.mount(name);
+    Shell.bash(
+        mount.root(),
+        "for d in a b; do mkdir $d; touch $d/{old,new}; done; rm */old; sleep 1.1; rm -r a b");
 
-String hint = cluster.trash("restore", name, "/a").ok().out();
-assertThat(hint).contains("restored 2 files").contains("had been deleted before the last removal; --since '");
-String since = hint.substring(hint.indexOf('\'') + 1, hint.lastIndexOf('\''));
-assertThat(cluster.trash("restore", name, "/b", "--since", since).ok().out()).isEqualTo("restored 1 files (0 B) and 1 directories\n");
-assertThat(cluster.trash("restore", name, "/b", "--since", since).oneLineError()).contains("nothing in the trash that was deleted since " + since);
-assertThat(cluster.trash("restore", name, "/b", "--since", "soon").oneLineError()).contains("is not a time such as");
-assertThat(cluster.trash("restore", name, "/b", "--since", "5 minutes ago").ok().out()).contains("restored 1 files");
-mount.unmount();
-}
+    String hint = cluster.trash("restore", name, "/a").ok().out();
+    assertThat(hint)
+        .contains("restored 2 files")
+        .contains("had been deleted before the last removal; --since '");
+    String since = hint.substring(hint.indexOf('\'') + 1, hint.lastIndexOf('\''));
+    assertThat(cluster.trash("restore", name, "/b", "--since", since).ok().out())
+        .isEqualTo("restored 1 files (0 B) and 1 directories\n");
+    assertThat(cluster.trash("restore", name, "/b", "--since", since).oneLineError())
+        .contains("nothing in the trash that was deleted since " + since);
+    assertThat(cluster.trash("restore", name, "/b", "--since", "soon").oneLineError())
+        .contains("is not a time such as");
+    assertThat(cluster.trash("restore", name, "/b", "--since", "5 minutes ago").ok().out())
+        .contains("restored 1 files");
+    mount.unmount();
+  }
 
-/** By the command itself: what Java makes of arguments depends on the locale. */
+  /** By the command itself: what Java makes of arguments depends on the locale. */
   @Test
   void a_name_that_is_not_utf_8_comes_back() {
     String name = "trash-names";

@@ -45,6 +45,7 @@ public final class NamespaceClient {
   private final NamespaceMutator mutator;
   private final LockClient locks;
   private final BatchClient batches;
+  private final BatchRemover remover;
 
   /**
    * FIFOs, devices, symbolic links and directories that this mount removed. A process may still
@@ -72,6 +73,7 @@ public final class NamespaceClient {
     this.locks = new LockClient(meta, cache);
     this.mutator = new NamespaceMutator(meta, cache, directoryNames, files, removed);
     this.batches = new BatchClient(meta, mutator);
+    this.remover = new BatchRemover(meta, batches, mutator);
   }
 
   public MetaClient meta() {
@@ -331,6 +333,10 @@ public final class NamespaceClient {
 
   public LockClient locks() {
     return locks;
+  }
+
+  public BatchRemover remover() {
+    return remover;
   }
 
   public BatchClient batches() {

@@ -8,12 +8,14 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Link;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.RemoveDir;
 import io.curvefs.proto.Rename;
 import io.curvefs.proto.Unlink;
+import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -204,6 +206,39 @@ public final class NamespaceMutator {
     if (changed.reply().hasParent()) {
       cache.putMutated(changed.reply().getParent(), changed);
     }
+  }
+
+  /**
+   * Runs a batch of removals and updates the caches, also if it fails: it may have been applied.
+   */
+  MutationSender.MutationResult removeEntries(
+      InodeId parent,
+      List<BatchRemover.NamedInode> entries,
+      MetaClient.RemovalCall<MutationSender.MutationResult> batch)
+      throws StatusException {
+    MutationSender.MutationResult changed =
+        meta.removing(
+            null,
+            () -> {
+              try {
+                return batch.run();
+              } finally {
+                for (BatchRemover.NamedInode entry : entries) {
+                  cache.changed(parent, entry.name());
+                  cache.expire(entry.id());
+                  files.invalidate(entry.id());
+                }
+                names.invalidate(parent);
+                cache.expire(parent);
+              }
+            });
+    for (BatchRemover.NamedInode entry : entries) {
+      Inode inode = entry.inode();
+      if (inode.getType() != FileType.REGULAR && (entry.isDirectory() || inode.getNlink() == 1)) {
+        removed.put(entry.id(), Attributes.of(inode).unlinked());
+      }
+    }
+    return changed;
   }
 
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws StatusException {

@@ -50,6 +50,11 @@ public final class MountTable {
       return root.equals("/");
     }
 
+    /** Translates a path below the mount point to the path from the mount's root. */
+    private Path inFileSystem(Path path) {
+      return FileNameCodec.path(root).resolve(path.subpath(depth(), path.getNameCount()));
+    }
+
     private int depth() {
       return point.getNameCount();
     }
@@ -111,6 +116,34 @@ public final class MountTable {
         .map(MountEntry::point)
         .filter(point -> point.startsWith(directory) && !point.equals(directory))
         .map(directory::relativize)
+        .distinct()
+        .toList();
+  }
+
+  /** Whether anything is mounted at an absolute path. Follows no symbolic links. */
+  public static boolean isMountPoint(Path path) throws IOException {
+    return entries().stream().anyMatch(entry -> entry.point.equals(path));
+  }
+
+  /**
+   * Returns the mount points at or below an entry of a mount, including those that are mounted on
+   * another bind mount of it, as paths relative to the entry's directory.
+   *
+   * @param entry an absolute path without symbolic links in its directory
+   */
+  public static List<Path> mountPointsIn(MountEntry mount, Path entry) throws IOException {
+    Path tree = mount.inFileSystem(entry);
+    List<MountEntry> entries = entries();
+    return entries.stream()
+        .filter(mount::isSame)
+        .flatMap(
+            view ->
+                entries.stream()
+                    .map(MountEntry::point)
+                    .filter(point -> point.startsWith(view.point) && !point.equals(view.point))
+                    .map(view::inFileSystem))
+        .filter(point -> point.startsWith(tree))
+        .map(point -> point.subpath(tree.getNameCount() - 1, point.getNameCount()))
         .distinct()
         .toList();
   }

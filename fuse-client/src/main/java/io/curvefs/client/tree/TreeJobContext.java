@@ -44,6 +44,7 @@ public final class TreeJobContext {
 
   private final TreeCaller caller;
   private final InodeId directory;
+  private final int workers;
   private final BooleanSupplier isAbandoned;
   private final Semaphore spareWorkers;
   private final ExecutorService threads = Executors.newCachedThreadPool(TreeJobContext::newThread);
@@ -67,6 +68,7 @@ public final class TreeJobContext {
     this.caller = caller;
     this.directory = directory;
     this.isAbandoned = isAbandoned;
+    this.workers = threads;
     this.spareWorkers = new Semaphore(threads - 1, true);
   }
 
@@ -120,6 +122,11 @@ public final class TreeJobContext {
   /** See {@link TreeJobInput#offer}. */
   boolean offerInput(ByteString message) {
     return input.offer(message);
+  }
+
+  /** The number of tasks that may run at once. */
+  int workers() {
+    return workers;
   }
 
   public TaskGroup newGroup() {

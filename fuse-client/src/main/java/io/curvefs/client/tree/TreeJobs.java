@@ -110,6 +110,8 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
   private TreeJob create(TreeRequest request, TreeServices mount) throws StatusException {
     return switch (request.getKindCase()) {
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
+      case REMOVE ->
+          new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
       case KIND_NOT_SET -> throw new StatusException(ErrorCode.EOPNOTSUPP);
     };
   }

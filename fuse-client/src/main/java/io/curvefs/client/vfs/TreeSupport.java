@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.BatchRemover;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -11,6 +12,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
+import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -23,6 +25,7 @@ public final class TreeSupport {
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final FileCloner clones;
+  private final PathResolver paths;
 
   /**
    * Held from charging a batch until it is applied. A refresh of the usage cannot see batches in
@@ -33,7 +36,13 @@ public final class TreeSupport {
   private volatile PathResolver.EntryInvalidator kernelEntries = (parent, name) -> true;
   private volatile Consumer<InodeId> kernelAttributes = inode -> {};
 
-  TreeSupport(NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileCloner clones) {
+  TreeSupport(
+      NamespaceClient namespace,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      FileCloner clones,
+      PathResolver paths) {
+    this.paths = paths;
     this.namespace = namespace;
     this.files = files;
     this.quotas = quotas;
@@ -48,6 +57,18 @@ public final class TreeSupport {
 
   public void invalidateKernelEntry(InodeId parent, ByteString name) {
     kernelEntries.invalidate(parent, name);
+  }
+
+  /** Updates the kernel's caches as unlink(2) and rmdir(2) would have. */
+  public void removed(InodeId parent, List<BatchRemover.NamedInode> entries) {
+    for (BatchRemover.NamedInode entry : entries) {
+      invalidateKernelEntry(parent, entry.name());
+      paths.removed(parent, entry.name());
+      if (entry.inode().getNlink() > 1 || files.find(entry.id()) != null) {
+        invalidateKernelAttributes(entry.id()); // its link count can still be seen
+      }
+    }
+    invalidateKernelAttributes(parent);
   }
 
   public void invalidateKernelAttributes(InodeId inode) {

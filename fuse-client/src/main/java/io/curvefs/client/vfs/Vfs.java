@@ -75,7 +75,7 @@ public final class Vfs {
     this.renames = new RenameOperations(namespace, files, quotas, options);
     this.locks = new FileLocks(namespace, files, this.kernelCache);
     this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
-    this.trees = new TreeSupport(namespace, files, quotas, clones);
+    this.trees = new TreeSupport(namespace, files, quotas, clones, paths);
     this.xattrs =
         new XattrHandler(
             namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import java.util.concurrent.locks.LockSupport;
-import java.util.List;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
@@ -15,11 +13,13 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 
 /** Proposes log entries for background tasks and waits for their outcomes. */
 final class BlockingProposer {
@@ -27,39 +27,44 @@ final class BlockingProposer {
   private static final Duration REMOTE_TIMEOUT = Duration.ofSeconds(5);
 
   /** The number of rows per entry while applications are using the server. */
-private static final int ROWS_UNDER_LOAD = 64;
+  private static final int ROWS_UNDER_LOAD = 64;
 
-private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(10);
+  private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(10);
 
-private BlockingProposer() {}
+  private BlockingProposer() {}
 
-/** Builds the entry for a range of a task's items. */
-@FunctionalInterface
-interface EntryPart {
-LogEntry.Builder of(int from, int to);
-}
+  /** Builds the entry for a range of a task's items. */
+  @FunctionalInterface
+  interface EntryPart {
+    LogEntry.Builder of(int from, int to);
+  }
 
-/**
- * Proposes work on items that may be split in order. An idle server takes one entry. While
- * applications use the server, whose changes wait for each entry to be applied, the entries are
- * small and each is followed by a pause as long as it took.
- */
-static void proposeYielding(DataGroup group, LeaderState leadership, int items, EntryPart part) throws StatusException {
-for (int from = 0; from < items; ) {
-boolean yields = items > ROWS_UNDER_LOAD && group.foreground().isPresent();
-int to = yields ? Math.min(items, from + ROWS_UNDER_LOAD) : items;
-long begun = System.nanoTime();
-propose(group, leadership, part.of(from, to));
-if (yields) { LockSupport.parkNanos(Math.min(System.nanoTime() - begun, PAUSE_NANOS_MAX)); }
-from = to;
-}
-}
+  /**
+   * Proposes work on items that may be split in order. An idle server takes one entry. While
+   * applications use the server, whose changes wait for each entry to be applied, the entries are
+   * small and each is followed by a pause as long as it took.
+   */
+  static void proposeYielding(DataGroup group, LeaderState leadership, int items, EntryPart part)
+      throws StatusException {
+    for (int from = 0; from < items; ) {
+      boolean yields = items > ROWS_UNDER_LOAD && group.foreground().isPresent();
+      int to = yields ? Math.min(items, from + ROWS_UNDER_LOAD) : items;
+      long begun = System.nanoTime();
+      propose(group, leadership, part.of(from, to));
+      if (yields) {
+        LockSupport.parkNanos(Math.min(System.nanoTime() - begun, PAUSE_NANOS_MAX));
+      }
+      from = to;
+    }
+  }
 
-/** Returns the elements of a list whose indexes are in a range, which may extend past either end. */
-static <T> List<T> within(List<T> list, int from, int to) {
-int end = Math.max(0, Math.min(list.size(), to));
-return list.subList(Math.max(0, Math.min(from, end)), end);
-}
+  /**
+   * Returns the elements of a list whose indexes are in a range, which may extend past either end.
+   */
+  static <T> List<T> within(List<T> list, int from, int to) {
+    int end = Math.max(0, Math.min(list.size(), to));
+    return list.subList(Math.max(0, Math.min(from, end)), end);
+  }
 
   static Outcome propose(DataGroup group, LeaderState leadership, LogEntry.Builder entry)
       throws StatusException {

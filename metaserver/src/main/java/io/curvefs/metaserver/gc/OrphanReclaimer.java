@@ -1,8 +1,6 @@
 package io.curvefs.metaserver.gc;
 
-import java.util.ArrayList;
 import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
@@ -11,6 +9,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReclaimOrphans;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -25,29 +24,40 @@ final class OrphanReclaimer {
 
   private final QueueScanner queues = new QueueScanner();
 
-/**
+  /**
    * Scans a batch of a group's orphans and removes those that are not open.
    *
    * @return whether more orphans remain in this pass
    */
   boolean reclaim(DataGroup group, LeaderState leadership) throws StatusException {
     leadership.opens().releaseRetained(System.nanoTime());
-    QueueScanner.QueuePage page = queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
-List<Row> orphans = page.rows();
-boolean more = orphans.size() == ORPHANS_PER_STEP;
-if (more) { page.resumeAt(orphans.size()); }
-Map<Integer, List<Long>> reclaimable = new HashMap<>();
-for (Row row : orphans) {
+    QueueScanner.QueuePage page =
+        queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
+    List<Row> orphans = page.rows();
+    boolean more = orphans.size() == ORPHANS_PER_STEP;
+    if (more) {
+      page.resumeAt(orphans.size());
+    }
+    Map<Integer, List<Long>> reclaimable = new HashMap<>();
+    for (Row row : orphans) {
       int fileSystem = RowKeys.fileSystemOf(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOf(row.key()));
       if (!leadership.opens().mayBeOpen(new OpenFileTable.FileKey(fileSystem, inode))) {
-        reclaimable
-            .computeIfAbsent(fileSystem, f -> new ArrayList<>()).add(inode.value());
+        reclaimable.computeIfAbsent(fileSystem, f -> new ArrayList<>()).add(inode.value());
       }
     }
     for (Map.Entry<Integer, List<Long>> some : reclaimable.entrySet()) {
-BlockingProposer.proposeYielding(group, leadership, some.getValue().size(), (from, to) -> LogEntry.newBuilder().setReclaimOrphans(ReclaimOrphans.newBuilder().setFileSystem(some.getKey()).addAllInodes(some.getValue().subList(from, to))));
-}
-return more;
+      BlockingProposer.proposeYielding(
+          group,
+          leadership,
+          some.getValue().size(),
+          (from, to) ->
+              LogEntry.newBuilder()
+                  .setReclaimOrphans(
+                      ReclaimOrphans.newBuilder()
+                          .setFileSystem(some.getKey())
+                          .addAllInodes(some.getValue().subList(from, to))));
+    }
+    return more;
   }
 }

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import java.util.Arrays;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
@@ -16,6 +15,7 @@ import io.curvefs.space.BlockRange;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -53,8 +53,8 @@ final class QuarantineReleaser {
     final LeaderState leadership;
     Deque<AppliedIndexSample> samples = new ArrayDeque<>();
 
-/** By file system, the key up to which all rows are released. New rows have greater keys. */
-final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
+    /** By file system, the key up to which all rows are released. New rows have greater keys. */
+    final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
 
     TermSamples(LeaderState leadership) {
       this.leadership = leadership;
@@ -126,7 +126,13 @@ final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
     }
     ReleaseQuarantine.Builder release =
         ReleaseQuarantine.newBuilder().setFileSystem(fileSystem.getId());
-    List<Row> some = group.rows().scan(RowKeys.quarantine(fileSystem.getId()), watch.releasedUpTo.get(fileSystem.getId()), ROWS_PER_STEP);
+    List<Row> some =
+        group
+            .rows()
+            .scan(
+                RowKeys.quarantine(fileSystem.getId()),
+                watch.releasedUpTo.get(fileSystem.getId()),
+                ROWS_PER_STEP);
     long blocks = 0;
     for (Row row : some) {
       if (blocks >= BLOCKS_PER_STEP) {
@@ -141,13 +147,25 @@ final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
       }
     }
     if (release.getKeysCount() > 0) {
-      BlockingProposer.proposeYielding(group, leadership, release.getKeysCount(), (from, to) -> LogEntry.newBuilder().setReleaseQuarantine(ReleaseQuarantine.newBuilder().setFileSystem(fileSystem.getId()).addAllKeys(release.getKeysList().subList(from, to))));
+      BlockingProposer.proposeYielding(
+          group,
+          leadership,
+          release.getKeysCount(),
+          (from, to) ->
+              LogEntry.newBuilder()
+                  .setReleaseQuarantine(
+                      ReleaseQuarantine.newBuilder()
+                          .setFileSystem(fileSystem.getId())
+                          .addAllKeys(release.getKeysList().subList(from, to))));
       // release entries that were abandoned earlier precede this one in the log
-leadership.discards().released();
+      leadership.discards().released();
     }
-    for (int i = 0; i < release.getKeysCount() && Arrays.equals(release.getKeys(i).toByteArray(), some.get(i).key()); i++) {
-watch.releasedUpTo.put(fileSystem.getId(), some.get(i).key());
-}
-return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
+    for (int i = 0;
+        i < release.getKeysCount()
+            && Arrays.equals(release.getKeys(i).toByteArray(), some.get(i).key());
+        i++) {
+      watch.releasedUpTo.put(fileSystem.getId(), some.get(i).key());
+    }
+    return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
   }
 }

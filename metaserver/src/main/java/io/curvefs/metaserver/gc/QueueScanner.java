@@ -1,14 +1,15 @@
 package io.curvefs.metaserver.gc;
 
-import java.util.Map;
-import java.util.HashMap;
-import java.lang.management.ManagementFactory;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.GroupId;
-import java.util.function.LongSupplier;
 import io.curvefs.metaserver.store.RowView;
-import java.util.concurrent.TimeUnit;
+import io.curvefs.metaserver.store.RowView.Row;
+import java.lang.management.ManagementFactory;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 
 /**
  * Reads queues of rows that a background task deletes as it goes. RocksDB steps over each deleted
@@ -17,49 +18,68 @@ import java.util.List;
  * next one. Not thread-safe.
  */
 final class QueueScanner {
-/** The CPU time of a first page that has stepped over roughly 100,000 deleted rows. */
-private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(25);
+  /** The CPU time of a first page that has stepped over roughly 100,000 deleted rows. */
+  private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(25);
 
-/** Limits stepping over deleted rows to a fiftieth of a core per queue. */
-private static final int DELAY_FACTOR = 50;
+  /** Limits stepping over deleted rows to a fiftieth of a core per queue. */
+  private static final int DELAY_FACTOR = 50;
 
-private final LongSupplier nanoTime;
-private final LongSupplier cpuTime;
-private final Map<QueueKey, byte[]> resumeAfter = new HashMap<>();
-private final Map<QueueKey, Long> nextPassAt = new HashMap<>();
+  private final LongSupplier nanoTime;
+  private final LongSupplier cpuTime;
+  private final Map<QueueKey, byte[]> resumeAfter = new HashMap<>();
+  private final Map<QueueKey, Long> nextPassAt = new HashMap<>();
 
-private record QueueKey(GroupId group, ByteString prefix) {}
+  private record QueueKey(GroupId group, ByteString prefix) {}
 
-QueueScanner() { this(System::nanoTime, ManagementFactory.getThreadMXBean()::getCurrentThreadCpuTime); }
+  QueueScanner() {
+    this(System::nanoTime, ManagementFactory.getThreadMXBean()::getCurrentThreadCpuTime);
+  }
 
-QueueScanner(LongSupplier nanoTime, LongSupplier cpuTime) { this.nanoTime = nanoTime; this.cpuTime = cpuTime; }
+  QueueScanner(LongSupplier nanoTime, LongSupplier cpuTime) {
+    this.nanoTime = nanoTime;
+    this.cpuTime = cpuTime;
+  }
 
-/** Consecutive rows of a queue. Unless {@link #resumeAt} is called, they end the pass. */
-final class QueuePage {
-private final QueueKey queue;
-private final byte[] after;
-private final List<Row> rows;
+  /** Consecutive rows of a queue. Unless {@link #resumeAt} is called, they end the pass. */
+  final class QueuePage {
+    private final QueueKey queue;
+    private final byte[] after;
+    private final List<Row> rows;
 
-private QueuePage(QueueKey queue, byte[] after, List<Row> rows) { this.queue = queue; this.after = after; this.rows = rows; }
+    private QueuePage(QueueKey queue, byte[] after, List<Row> rows) {
+      this.queue = queue;
+      this.after = after;
+      this.rows = rows;
+    }
 
-List<Row> rows() { return rows; }
+    List<Row> rows() {
+      return rows;
+    }
 
-/** Makes the next page start at the row with this index, or after the last row. */
-void resumeAt(int index) { resumeAfter.put(queue, index == 0 ? after : rows.get(index - 1).key()); }
-}
+    /** Makes the next page start at the row with this index, or after the last row. */
+    void resumeAt(int index) {
+      resumeAfter.put(queue, index == 0 ? after : rows.get(index - 1).key());
+    }
+  }
 
-/** Returns the next page, which is empty if the next pass is not due yet. */
-QueuePage next(GroupId group, RowView view, byte[] prefix, int limit) {
-QueueKey queue = new QueueKey(group, ByteString.copyFrom(prefix));
-byte[] after = resumeAfter.remove(queue);
-if (after != null) { return new QueuePage(queue, after, view.scan(prefix, after, limit)); }
-long now = nanoTime.getAsLong();
-nextPassAt.values().removeIf(due -> due - now <= 0);
-if (nextPassAt.containsKey(queue)) { return new QueuePage(queue, prefix, List.of()); }
-long begun = cpuTime.getAsLong();
-List<Row> rows = view.scan(prefix, null, limit);
-long cost = cpuTime.getAsLong() - begun;
-if (cost > SLOW_NANOS) { nextPassAt.put(queue, now + DELAY_FACTOR * cost); }
-return new QueuePage(queue, prefix, rows);
-}
+  /** Returns the next page, which is empty if the next pass is not due yet. */
+  QueuePage next(GroupId group, RowView view, byte[] prefix, int limit) {
+    QueueKey queue = new QueueKey(group, ByteString.copyFrom(prefix));
+    byte[] after = resumeAfter.remove(queue);
+    if (after != null) {
+      return new QueuePage(queue, after, view.scan(prefix, after, limit));
+    }
+    long now = nanoTime.getAsLong();
+    nextPassAt.values().removeIf(due -> due - now <= 0);
+    if (nextPassAt.containsKey(queue)) {
+      return new QueuePage(queue, prefix, List.of());
+    }
+    long begun = cpuTime.getAsLong();
+    List<Row> rows = view.scan(prefix, null, limit);
+    long cost = cpuTime.getAsLong() - begun;
+    if (cost > SLOW_NANOS) {
+      nextPassAt.put(queue, now + DELAY_FACTOR * cost);
+    }
+    return new QueuePage(queue, prefix, rows);
+  }
 }

@@ -47,7 +47,7 @@ public final class DataGroup {
 
   private final RaftGroup<Outcome> raft;
   private final ForegroundLoad foreground;
-private final LongAdder requests = new LongAdder();
+  private final LongAdder requests = new LongAdder();
   private volatile @Nullable LeaderState leadership;
 
   /**
@@ -56,8 +56,9 @@ private final LongAdder requests = new LongAdder();
    * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
    * @param foreground shared by all groups of this server
    */
-  public DataGroup(RaftGroup<Outcome> raft, Predicate<SessionId> mayHaveLeases, ForegroundLoad foreground) {
-this.foreground = foreground;
+  public DataGroup(
+      RaftGroup<Outcome> raft, Predicate<SessionId> mayHaveLeases, ForegroundLoad foreground) {
+    this.foreground = foreground;
     this.raft = raft;
     raft.listen(
         new LeadershipListener() {
@@ -89,9 +90,11 @@ this.foreground = foreground;
     return requests.sum();
   }
 
-  public ForegroundLoad foreground() { return foreground; }
+  public ForegroundLoad foreground() {
+    return foreground;
+  }
 
-public GroupId id() {
+  public GroupId id() {
     return raft.id();
   }
 

@@ -1,13 +1,12 @@
 package io.curvefs.metaserver.membership;
 
-import io.curvefs.metaserver.store.LogEntryApplier;
-import io.curvefs.metaserver.group.ForegroundLoad;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorReplica;
 import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.ServerMetrics;
@@ -15,6 +14,7 @@ import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.ReplicaPosition;
 import io.curvefs.metaserver.state.PartitionReplica;
+import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -49,7 +49,7 @@ public final class HostedGroups implements AutoCloseable {
   private final Predicate<SessionId> mayHaveLeases;
   private final Map<GroupId, DataGroup> groups = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground = new ForegroundLoad(System::nanoTime);
-private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
+  private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
 
   /**
    * Creates an empty set of groups.
@@ -92,8 +92,13 @@ private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
       return;
     }
     PartitionReplica replica = new PartitionReplica();
-LogEntryApplier<Outcome> applier = (entry, index, rows) -> { foreground.record(entry); return replica.apply(entry, index, rows); };
-RaftGroup<Outcome> raft = host.startGroup( id, directory.group(id), members, applier, metrics.group(id));
+    LogEntryApplier<Outcome> applier =
+        (entry, index, rows) -> {
+          foreground.record(entry);
+          return replica.apply(entry, index, rows);
+        };
+    RaftGroup<Outcome> raft =
+        host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
     DataGroup group = new DataGroup(raft, mayHaveLeases, foreground);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));

@@ -21,7 +21,7 @@ public final class MutationPlanner {
       case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
       case REMOVE_DIR -> RemoveDirOperation.plan(request.getRemoveDir(), context);
       case REMOVE_ENTRIES -> RemoveEntriesOperation.plan(request.getRemoveEntries(), context);
-case LINK -> LinkOperation.plan(request.getLink(), context);
+      case LINK -> LinkOperation.plan(request.getLink(), context);
       case RENAME -> RenameOperation.plan(request.getRename(), true, context);
       case RENAME_TO_NEW -> RenameOperation.plan(request.getRenameToNew(), false, context);
       case EXCHANGE -> RenameOperation.exchange(request.getExchange(), context);

@@ -23,13 +23,19 @@ final class RemoveDirOperation {
       throw new StatusException(ErrorCode.ENOTDIR);
     }
     MutationPlan.Builder plan = MutationPlan.builder();
-addSteps(plan, parent, remove.getName(), dentry, context);
-return plan.parent(parent).build();
-}
+    addSteps(plan, parent, remove.getName(), dentry, context);
+    return plan.parent(parent).build();
+  }
 
-/** Adds the effects that remove an existing entry of a directory, which must be empty. */
-static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, PlanningContext context) throws StatusException, CannotPlanYetException {
-InodeId child = OperationChecks.id(dentry.getChild());
+  /** Adds the effects that remove an existing entry of a directory, which must be empty. */
+  static void addSteps(
+      MutationPlan.Builder plan,
+      InodeId parent,
+      ByteString name,
+      Dentry dentry,
+      PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId child = OperationChecks.id(dentry.getChild());
     if (OperationChecks.inode(context, child).getEntries() != 0) {
       throw new StatusException(ErrorCode.ENOTEMPTY);
     }

@@ -23,15 +23,20 @@ final class UnlinkOperation {
       throw new StatusException(ErrorCode.EISDIR);
     }
     MutationPlan.Builder plan = MutationPlan.builder();
-addSteps(plan, parent, unlink.getName(), dentry, context);
-return plan.reply(OperationChecks.id(dentry.getChild()), null).parent(parent).build();
-}
+    addSteps(plan, parent, unlink.getName(), dentry, context);
+    return plan.reply(OperationChecks.id(dentry.getChild()), null).parent(parent).build();
+  }
 
-/** Adds the effects that remove an existing entry of a file. */
-static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, PlanningContext context) throws StatusException {
-InodeId child = OperationChecks.id(dentry.getChild());
-plan
-.step(
+  /** Adds the effects that remove an existing entry of a file. */
+  static void addSteps(
+      MutationPlan.Builder plan,
+      InodeId parent,
+      ByteString name,
+      Dentry dentry,
+      PlanningContext context)
+      throws StatusException {
+    InodeId child = OperationChecks.id(dentry.getChild());
+    plan.step(
             parent,
             Effect.newBuilder()
                 .setRemoveDentry(

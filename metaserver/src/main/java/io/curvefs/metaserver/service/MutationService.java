@@ -313,7 +313,10 @@ final class MutationService {
           }
           touchIfCommitted(leadership);
           yield CompletableFuture.completedFuture(
-              reply(outcome, leaseInfo).setScarce(isScarce(leadership, outcome)).setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent()).build());
+              reply(outcome, leaseInfo)
+                  .setScarce(isScarce(leadership, outcome))
+                  .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
+                  .build());
         }
         case CONFLICT -> attempt();
         case LOCKED -> retryLater();

@@ -80,7 +80,7 @@ record NamespaceReadService(
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (request.hasOpen()) {
-group.foreground().record();
+      group.foreground().record();
       return open(group, leadership, request, deadline);
     }
     if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {

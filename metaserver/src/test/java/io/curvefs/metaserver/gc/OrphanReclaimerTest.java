@@ -15,6 +15,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.ParticipateRequest;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -122,6 +123,25 @@ class OrphanReclaimerTest {
     opens.releaseRetained(System.nanoTime() + OpenFileTable.RETENTION.toNanos());
     round();
     assertThat(isOrphan(11)).isFalse();
+  }
+
+  @Test
+  void reclaiming_uses_small_entries_only_while_applications_use_the_server() throws Exception {
+    assertThat(entriesToReclaim(640)).isOne();
+    local.group().foreground().record();
+    assertThat(entriesToReclaim(640)).isEqualTo(10);
+  }
+
+  private long entriesToReclaim(int orphans) throws Exception {
+    orphans(10, orphans);
+    long before = appliedIndex();
+    round();
+    assertThat(local.group().rows().scan(RowKeys.orphans(), null, 1)).isEmpty();
+    return appliedIndex() - before;
+  }
+
+  private long appliedIndex() {
+    return ByteBuffer.wrap(local.group().rows().get(RowKeys.appliedIndex())).getLong();
   }
 
   @Test

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.testing;
 
-import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.DiscardOffers;
+import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
@@ -43,7 +43,7 @@ public final class LocalGroup implements AutoCloseable {
   private final HostPort address;
   private final RaftHost host;
   private final ForegroundLoad foreground = new ForegroundLoad(() -> 0);
-private DataGroup group;
+  private DataGroup group;
 
   public LocalGroup(Path directory) throws Exception {
     this(directory, new GroupId(1));
@@ -66,7 +66,9 @@ private DataGroup group;
   private void start() throws Exception {
     group =
         new DataGroup(
-            startGroup(id, host, address, directory, new PartitionReplica()), session -> false, foreground);
+            startGroup(id, host, address, directory, new PartitionReplica()),
+            session -> false,
+            foreground);
     while (group.leadership() == null) {
       if (Thread.interrupted()) {
         throw new AssertionError("the group has no leader in time");

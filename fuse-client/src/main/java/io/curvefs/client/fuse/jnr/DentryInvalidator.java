@@ -26,12 +26,17 @@ final class DentryInvalidator implements PathResolver.EntryInvalidator {
     this.root = root;
   }
 
-  @Override
-  public boolean invalidate(InodeId parent, ByteString name) {
+  /** Invalidates an entry on this thread, which must not be serving a request of the kernel. */
+  boolean invalidateBlocking(InodeId parent, ByteString name) {
     long directory = parent.equals(root) ? FuseRequestRunner.KERNEL_ROOT : parent.value();
     byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);
-    Callable<Integer> call =
-        () -> libFuse.fuse_lowlevel_notify_inval_entry(channel, directory, terminated, name.size());
+    libFuse.fuse_lowlevel_notify_inval_entry(channel, directory, terminated, name.size());
+    return true;
+  }
+
+  @Override
+  public boolean invalidate(InodeId parent, ByteString name) {
+    Callable<Boolean> call = () -> invalidateBlocking(parent, name);
     try {
       DaemonThreads.await(
           "the kernel", DaemonThreads.start("fuse-invalidate-entry", call), WAIT_MAX);

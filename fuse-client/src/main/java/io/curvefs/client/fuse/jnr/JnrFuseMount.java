@@ -104,7 +104,7 @@ public final class JnrFuseMount {
 
     vfs.trees()
         .setKernel(
-            new DentryInvalidator(libFuse, channel, vfs.root()),
+            new DentryInvalidator(libFuse, channel, vfs.root())::invalidateBlocking,
             inode ->
                 invalidateAttributes(
                     inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value()));

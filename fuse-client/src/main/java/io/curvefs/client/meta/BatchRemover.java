@@ -1,0 +1,97 @@
+package io.curvefs.client.meta;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.RemoveEntries;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Removes many entries of a directory with one request. Checks no permissions. Thread-safe. */
+public final class BatchRemover {
+  /** A directory costs about as much as this many files, because it is usually in another group. */
+  private static final int DIRECTORY_WEIGHT = 8;
+
+  private final MetaClient meta;
+  private final BatchClient batches;
+  private final NamespaceMutator mutator;
+  private final BatchPacer pacer = new BatchPacer();
+
+  /** A directory entry, with its inode as last read. */
+  public record NamedInode(ByteString name, Inode inode) {
+    public InodeId id() {
+      return new InodeId(inode.getId());
+    }
+
+    public boolean isDirectory() {
+      return inode.getType() == FileType.DIRECTORY;
+    }
+  }
+
+  BatchRemover(MetaClient meta, BatchClient batches, NamespaceMutator mutator) {
+    this.meta = meta;
+    this.batches = batches;
+    this.mutator = mutator;
+  }
+
+  /** Returns how many entries like this one the next batch should have. */
+  public int batchSize(NamedInode first) {
+    return pacer.entries() / (first.isDirectory() ? DIRECTORY_WEIGHT : 1);
+  }
+
+  /** Reads the inodes that exist, by id, without leasing or caching them. */
+  public Map<Long, Inode> inodes(Collection<InodeId> ids) throws StatusException {
+    Map<Long, Inode> found = new HashMap<>();
+    for (Map.Entry<GroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+      ReadRequest.Builder read =
+          ReadRequest.newBuilder().setGetInodes(GetInodes.newBuilder().addAllIds(group.getValue()));
+      meta.read(group.getKey(), read, 0)
+          .getInodesList()
+          .forEach(inode -> found.put(inode.getId(), inode));
+    }
+    return found;
+  }
+
+  /**
+   * Removes files and empty directories. An entry that is already gone is no error.
+   *
+   * @throws StatusException ENOTEMPTY if one of the directories has entries; ESTALE if the parent
+   *     is gone
+   */
+  public void remove(InodeId parent, List<NamedInode> entries) throws StatusException {
+    if (!meta.supportsBatches()) {
+      for (NamedInode entry : entries) {
+        removeSingly(parent, entry);
+      }
+      return;
+    }
+    RemoveEntries.Builder remove = RemoveEntries.newBuilder().setParent(parent.value());
+    entries.forEach(
+        entry -> remove.addEntriesBuilder().setName(entry.name).setChild(entry.inode.getId()));
+    MutateRequest.Builder request = MutateRequest.newBuilder().setRemoveEntries(remove);
+    pacer.send(() -> mutator.removeEntries(parent, entries, () -> batches.send(parent, request)));
+  }
+
+  private void removeSingly(InodeId parent, NamedInode entry) throws StatusException {
+    try {
+      if (entry.isDirectory()) {
+        mutator.removeDirectory(parent, entry.name);
+      } else {
+        mutator.unlink(parent, entry.name);
+      }
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+    }
+  }
+}
