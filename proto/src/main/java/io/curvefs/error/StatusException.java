@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.io.Serial;
 
 /**
- * Carries a {@link ErrorCode} to the caller. Has no stack trace, because it is an expected response
+ * Carries an {@link ErrorCode} to the caller. Has no stack trace, because it is an expected response
  * and not a bug.
  */
 public final class StatusException extends IOException {

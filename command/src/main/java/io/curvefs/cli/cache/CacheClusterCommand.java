@@ -343,9 +343,9 @@ public final class CacheClusterCommand {
           .with("memcached", state.version())
           .with("bytes_used", state.bytesUsed())
           .with("bytes_max", state.capacity().totalBytes())
-          .with("bytes_usable", state.capacity().usableBytes())
+          .with("usable_bytes", state.capacity().usableBytes())
           .with("memory_bytes_max", state.capacity().memoryBytes())
-          .with("ssd_bytes_used", state.ssdBytesUsed())
+          .with("ssd_used_bytes", state.ssdBytesUsed())
           .with("ssd_bytes_max", state.capacity().ssdBytes())
           .with("item_bytes_max", state.itemBytesMax());
     }

@@ -101,7 +101,7 @@ class PackageTest {
         ls
         """;
     assertThat(run(UNPACKED + script).ok().out().lines())
-        .containsExactly("old", "new", "bin", "lib");
+        .containsExactly("old", "new", "bin", "lib", "libexec");
   }
 
   @Test

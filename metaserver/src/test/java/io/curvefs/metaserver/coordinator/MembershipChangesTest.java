@@ -114,7 +114,7 @@ class MembershipChangesTest {
     assertThat(tables.server(4)).isNull();
     assertThatThrownBy(() -> MembershipRequestHandler.requireMember(tables, server(4, "a")))
         .hasMessageContaining("was removed")
-        .extracting("refusal")
+        .extracting("errorCode")
         .isEqualTo(ErrorCode.NO_MEMBER);
     MembershipRequestHandler.requireMember(tables, server(1, ""));
   }
