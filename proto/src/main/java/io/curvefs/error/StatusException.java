@@ -4,8 +4,8 @@ import java.io.IOException;
 import java.io.Serial;
 
 /**
- * Carries an {@link ErrorCode} to the caller. Has no stack trace, because it is an expected response
- * and not a bug.
+ * Carries an {@link ErrorCode} to the caller. Has no stack trace, because it is an expected
+ * response and not a bug.
  */
 public final class StatusException extends IOException {
   @Serial private static final long serialVersionUID = 1;

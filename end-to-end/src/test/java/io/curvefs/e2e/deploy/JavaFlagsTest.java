@@ -30,7 +30,38 @@ class JavaFlagsTest {
   private static final String G1 = "-XX:+UseG1GC";
 
   private static List<String> mount(int cores, String ofUser) {
-    return flags(cores(cores) + ofUser, Checkout.MOUNT, "host:1/name", "/mnt", "--foreground");
+    return mount(cores(cores) + ofUser, "known_files=1500000"); // the default depends on the host
+  }
+
+  private static List<String> mount(String ofUser, String options) {
+    return flags(ofUser, Checkout.MOUNT, "host:1/name", "/mnt", "--foreground", "-o", options);
+  }
+
+  private static long number(List<String> flags, String prefix) {
+    String flag = flags.stream().filter(each -> each.startsWith(prefix)).findFirst().orElseThrow();
+    return Long.parseLong(flag.substring(prefix.length()).replace("m", ""));
+  }
+
+  @Test
+  void the_heap_grows_with_the_files_that_a_mount_may_cache() {
+    assertThat(mount("", "known_files=1000")).contains("-Xmx768m");
+    assertThat(mount("", "known_files=6500000")).contains("-Xmx1721m");
+    assertThat(mount("", "known_files=1500000,entry_timeout=60")).contains("-Xmx1197m");
+    assertThat(mount("", "known_files=1,cache_size=1T,cache_files=2000000")).contains("-Xmx911m");
+
+    List<String> defaults = mount("", "cache_size=200GiB");
+    long files = number(defaults, "-Dcurvefs.known_files=");
+    long blocks = Math.min(3_276_800, number(defaults, "-Dcurvefs.cache_files_max="));
+    assertThat(files).isGreaterThanOrEqualTo(1_500_000);
+    assertThat(number(defaults, "-Xmx"))
+        .isEqualTo(
+            768 + (files - 1_500_000) * 200 / (1 << 20) + (blocks - 1_000_000) * 150 / (1 << 20));
+  }
+
+  @Test
+  void the_default_caches_fit_the_heap_that_the_user_sets() {
+    assertThat(mount("-Xmx400m", "ro"))
+        .contains("-Dcurvefs.known_files=1048576", "-Dcurvefs.cache_files_max=1000000");
   }
 
   private static List<String> metaserver(int cores, String ofUser) {

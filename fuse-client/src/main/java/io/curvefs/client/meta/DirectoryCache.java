@@ -1,30 +1,30 @@
 package io.curvefs.client.meta;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetadataCache.ListingState;
+import io.curvefs.client.meta.MetadataCache.LookupResult;
+import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
-import io.curvefs.proto.ReadReply;
-import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLongArray;
-import java.util.function.LongSupplier;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches complete directory listings. If a directory was fully listed under a lease and only this
- * mount has changed it since, listing it and looking up names before a create need no request. A
- * directory prefetched by a tree walk is also listed from the cache until the entry timeout
- * expires. When names are looked up one by one, a page of the listing is prefetched once the
- * lookups have cost about as much as that page. Thread-safe.
+ * The directory entries of the {@link MetadataCache}, as one {@link CachedDirectory} each. If a
+ * directory was fully listed under a lease and only this mount has changed it since, listing it and
+ * looking up names before a create need no request. A directory prefetched by a tree walk is also
+ * listed from the cache until the entry timeout expires. When names are looked up one by one, a
+ * page of the listing is prefetched once the lookups have cost about as much as that page.
+ * Thread-safe.
  */
 final class DirectoryCache {
   /**
@@ -40,208 +40,263 @@ final class DirectoryCache {
 
   static final int PAGE_SIZE = 256;
 
-  /**
-   * Tombstone for an entry that this mount removed; an in-flight page may still contain the entry.
-   */
-  private static final Dentry TOMBSTONE = Dentry.getDefaultInstance();
-
-  private static final int DIRECTORY_WEIGHT = 16;
+  /** The heap that a directory takes without its entries. */
+  private static final int DIRECTORY_BYTES = 360;
 
   /** The number of change counters, which directories share by hash. */
   private static final int STRIPES = 1024;
 
-  private final PageFetcher pages;
-  private final long ttlNanos;
-  private final LongSupplier nanoTime;
-  private final Cache<InodeId, CachedDirectory> directories;
+  private final CacheSpace space;
+  private final CacheExpiry expiry;
+  private final long entryNanos;
+  private final long negativeNanos;
+  private final Map<InodeId, CachedDirectory> directories = new ConcurrentHashMap<>();
   private final AtomicLongArray changes = new AtomicLongArray(STRIPES);
 
-  /**
-   * Fetches a page of a listing. The implementation also caches the entries and attributes in the
-   * response.
-   */
+  /** Fetches and caches a page of a listing. */
   interface PageFetcher {
-    MetaClient.ReadResponse list(InodeId directory, ByteString after, int max)
-        throws StatusException;
+    void list(InodeId directory, ByteString after, int max) throws StatusException;
   }
 
-  private static final class CachedDirectory {
-    @GuardedBy("this")
-    private int lookups;
+  DirectoryCache(MetaOptions options, CacheSpace space, CacheExpiry expiry) {
+    this.space = space;
+    this.expiry = expiry;
+    this.entryNanos = options.entryTimeout().toNanos();
+    this.negativeNanos = options.negativeTimeout().toNanos();
+    space.addTable(this::evictIdle);
+  }
 
-    /** Whether a prefetch triggered by lookups is in flight. */
-    @GuardedBy("this")
-    private boolean isPrefetching;
+  /** Runs an action under the lock of a directory, which is added to the cache if necessary. */
+  private <T> T withDirectory(InodeId id, Function<CachedDirectory, T> action) {
+    while (true) {
+      CachedDirectory known = directories.get(id);
+      boolean isNew = known == null;
+      if (known == null) {
+        known = new CachedDirectory(id, space, expiry);
+        if (directories.putIfAbsent(id, known) != null) {
+          continue;
+        }
+        space.charge(DIRECTORY_BYTES);
+      }
+      T result;
+      synchronized (known) {
+        if (known.isEvicted) {
+          continue;
+        }
+        known.lastRequest = space.clock();
+        result = action.apply(known);
+      }
+      if (isNew) {
+        space.admit(DIRECTORY_BYTES, () -> ifCached(id, this::evictIfUnused));
+      }
+      return result;
+    }
+  }
 
-    @GuardedBy("this")
-    private int pageCost = FIRST_PAGE_COST;
+  /** Runs an action under the lock of a directory. An evicted one has no entries. */
+  private void ifCached(InodeId id, Consumer<CachedDirectory> action) {
+    CachedDirectory known = directories.get(id);
+    if (known != null) {
+      synchronized (known) {
+        action.accept(known);
+      }
+    }
+  }
 
-    @GuardedBy("this")
-    private int max = FIRST_PAGE_SIZE;
+  // ---- lookups ----
 
-    /** The last name that was listed. */
-    @GuardedBy("this")
-    private ByteString end = ByteString.EMPTY;
+  /** Returns an entry regardless of its age, or null. Does not count as a use of the entry. */
+  @Nullable CachedDentry peek(InodeId directory, ByteString name) {
+    CachedDirectory known = directories.get(directory);
+    if (known == null) {
+      return null;
+    }
+    synchronized (known) {
+      return known.get(name);
+    }
+  }
 
-    @GuardedBy("this")
-    private boolean isComplete;
+  /** Looks up a name. Returns null on a cache miss. */
+  @Nullable LookupResult find(InodeId directory, ByteString name) {
+    CachedDirectory known = directories.get(directory);
+    if (known == null) {
+      return null;
+    }
+    CachedDentry dentry;
+    synchronized (known) {
+      dentry = known.get(name);
+      if (dentry == null) {
+        return null;
+      }
+      boolean isLate = !expiry.isFresh(dentry);
+      if (isLate && !expiry.allowsLateUse(dentry, entryNanos)) {
+        return null;
+      }
+      if (dentry.listing != 0 && (isLate || !dentry.isLookedUp)) {
+        dentry.wasUsedLate |= isLate;
+        dentry.isLookedUp = true;
+        known.update(name, dentry);
+      }
+    }
+    ListingState listing = expiry.listingOf(dentry);
+    expiry.touch(listing);
+    return new LookupResult(dentry.childId(), listing, expiry.isLeased(dentry));
+  }
 
-    /** The entries up to {@code end}, plus later ones created by this mount. */
-    @GuardedBy("this")
-    private final TreeMap<ByteString, Dentry> names =
-        new TreeMap<>(ByteString.unsignedLexicographicalComparator());
+  /** See {@link CachedDirectory#page}. */
+  NamespaceClient.@Nullable DirectoryPage page(InodeId directory, ByteString after, long version) {
+    CachedDirectory known = directories.get(directory);
+    if (known == null) {
+      return null;
+    }
+    synchronized (known) {
+      return known.page(after, version);
+    }
+  }
 
-    /** The lease stamp of the first page, or null if that page was not leased. */
-    @GuardedBy("this")
-    private HeldLeases.@Nullable LeaseStamp leased;
+  // ---- responses ----
 
-    @GuardedBy("this")
-    private long since;
+  /**
+   * A lookup or page request in flight, through which its response is cached. Must be created
+   * before the request is sent, and closed afterwards.
+   */
+  final class DirectoryRead implements AutoCloseable {
+    private final CachedDirectory known;
+    private final CachedDirectory.PendingRead read;
+    private final ByteString after;
 
-    /** Whether the listing was started by a prefetching tree walk. */
-    @GuardedBy("this")
-    private boolean isWalked;
+    private DirectoryRead(CachedDirectory known, ByteString after) {
+      this.known = known;
+      this.read = known.beginRead();
+      this.after = after;
+    }
 
-    /** The directory's version when the first page was listed. */
-    @GuardedBy("this")
-    private long version;
-
-    /** Counts resets. Pages requested before the last reset are discarded. */
-    @GuardedBy("this")
-    private int generation;
-
-    /** Whether the cached entries are still valid, so that further pages may be added. */
-    @GuardedBy("this")
-    private boolean isValid(InodeId directory, long now, long ttlNanos) {
-      return leased != null ? leased.isValidForEntries(directory) : now - since < ttlNanos;
+    InodeId directory() {
+      return known.id;
     }
 
     /**
-     * Prepares for a page request. A request for the first page resets the listing, because that
-     * page reflects all earlier changes by this mount.
-     */
-    @GuardedBy("this")
-    private void beginPage(
-        InodeId directory, ByteString after, boolean isWalk, long now, long ttlNanos) {
-      if (!isValid(directory, now, ttlNanos)
-          || (after.isEmpty() && (!isComplete || (isWalk && leased == null)))) {
-        reset(now);
-        isWalked = isWalk;
-      }
-    }
-
-    @GuardedBy("this")
-    private void reset(long now) {
-      end = ByteString.EMPTY;
-      isComplete = false;
-      names.clear();
-      leased = null;
-      since = now;
-      generation++;
-    }
-
-    @GuardedBy("this")
-    private void addPage(InodeId directory, ByteString after, MetaClient.ReadResponse answer) {
-      ReadReply page = answer.reply();
-      if (after.isEmpty()) {
-        leased = answer.leased(directory);
-        version = page.getInodesCount() == 0 ? 0 : page.getInodes(0).getVersion();
-      }
-      int count = page.getEntriesCount();
-      for (DirectoryEntry entry : page.getEntriesList()) {
-        names.putIfAbsent(entry.getName(), entry.getDentry());
-      }
-      end = count == 0 ? after : page.getEntries(count - 1).getName();
-      isComplete = page.getEnd() || count == 0;
-      if (isComplete) {
-        names.values().removeIf(dentry -> dentry.getChild() == 0);
-      }
-    }
-
-    @GuardedBy("this")
-    private void change(ByteString name, @Nullable Dentry dentry) {
-      if (dentry == null && isComplete) {
-        names.remove(name);
-      } else {
-        names.put(name, dentry == null ? TOMBSTONE : dentry);
-      }
-    }
-
-    /** Whether the listing is complete and covered by a valid lease. */
-    @GuardedBy("this")
-    private boolean isCompleteAndLeased(InodeId directory) {
-      return isComplete && leased != null && leased.isValidForEntries(directory);
-    }
-
-    /**
-     * Whether the listing is complete, was prefetched by a walk, and is recent enough to serve
-     * without a lease.
+     * Caches the result of a lookup.
      *
-     * @param last the directory's last cached attributes, regardless of age
+     * @param dentry null if the name does not exist
+     * @param childVersion see {@link CachedDentry#childVersion}
+     * @return the growth in bytes, for {@link CacheSpace#admit}
      */
-    @GuardedBy("this")
-    private boolean isFresh(InodeId directory, @Nullable Attributes last, long now, long ttlNanos) {
-      return isComplete
-          && isWalked
-          && now - since < ttlNanos
-          && (leased == null || !leased.isInvalidated(directory))
-          && (last == null || last.version() <= version);
+    int put(
+        ByteString name,
+        @Nullable Dentry dentry,
+        long childVersion,
+        HeldLeases.@Nullable LeaseStamp leased) {
+      CachedDentry fetched = entry(dentry, childVersion, null);
+      synchronized (known) {
+        return read.mayStore(name) ? known.putFetched(name, fetched, leased) : 0;
+      }
     }
+
+    /**
+     * Caches the entries of a page.
+     *
+     * @param extendsRange whether the page stays valid long enough to become part of the listing
+     * @return the growth in bytes for each entry, for {@link CacheSpace#admit}
+     */
+    int[] putPage(
+        MetaClient.ReadResponse page,
+        long[] childVersions,
+        @Nullable ListingState listing,
+        boolean extendsRange) {
+      List<DirectoryEntry> entries = page.reply().getEntriesList();
+      HeldLeases.LeaseStamp leased = page.leased(known.id);
+      int[] growth = new int[entries.size()];
+      synchronized (known) {
+        for (int i = 0; i < growth.length; i++) {
+          DirectoryEntry entry = entries.get(i);
+          if (read.mayStore(entry.getName())) {
+            CachedDentry fetched = entry(entry.getDentry(), childVersions[i], listing);
+            growth[i] = known.putFetched(entry.getName(), fetched, leased);
+          }
+        }
+        if (extendsRange) {
+          known.extendRange(read, after, page);
+        }
+      }
+      return growth;
+    }
+
+    /** Counts a lookup that a prefetched page would have saved. */
+    void countLookup() {
+      synchronized (known) {
+        known.lookups++;
+      }
+    }
+
+    @Override
+    public void close() {
+      synchronized (known) {
+        known.endRead(read);
+      }
+    }
+  }
+
+  private CachedDentry entry(
+      @Nullable Dentry dentry, long childVersion, @Nullable ListingState listing) {
+    CachedDentry entry = new CachedDentry();
+    entry.child = dentry == null ? 0 : dentry.getChild();
+    entry.type = dentry == null ? 0 : dentry.getTypeValue();
+    entry.childVersion = childVersion;
+    entry.freshUntil = expiry.now() + (dentry == null ? negativeNanos : entryNanos);
+    entry.listing = listing == null ? 0 : listing.id;
+    return entry;
+  }
+
+  DirectoryRead beginLookup(InodeId directory) {
+    return withDirectory(directory, known -> new DirectoryRead(known, ByteString.EMPTY));
   }
 
   /**
-   * Creates an empty cache.
+   * Registers a request for the entries after a name.
    *
-   * @param ttl how long unleased entries may be served before the directory's listing is reset
-   * @param namesMax the approximate maximum number of cached entries
+   * @param isWalk whether this is a prefetching walk, whose result may be served to other callers
+   *     for a limited time
    */
-  DirectoryCache(PageFetcher pages, Duration ttl, int namesMax, LongSupplier nanoTime) {
-    this.pages = pages;
-    this.ttlNanos = ttl.toNanos();
-    this.nanoTime = nanoTime;
-    this.directories =
-        Caffeine.newBuilder()
-            .maximumWeight(namesMax)
-            .weigher((InodeId id, CachedDirectory directory) -> weight(directory))
-            .build();
-  }
-
-  private static int weight(CachedDirectory directory) {
-    synchronized (directory) {
-      return DIRECTORY_WEIGHT + directory.names.size();
-    }
+  DirectoryRead beginPage(InodeId directory, ByteString after, boolean isWalk) {
+    return withDirectory(
+        directory,
+        known -> {
+          known.beginPage(after, isWalk, entryNanos);
+          return new DirectoryRead(known, after);
+        });
   }
 
   /**
    * Handles a lookup miss in the directory, and prefetches a page if enough lookups have
-   * accumulated.
+   * accumulated. A full cache fetches only the first page, which completes a new directory.
    *
    * @return whether a page was fetched, so that the name may now be cached
    */
-  boolean prefetchOnMiss(InodeId directory) {
-    CachedDirectory known = directories.getIfPresent(directory);
+  boolean prefetchOnMiss(InodeId directory, PageFetcher pages) {
+    CachedDirectory known = directories.get(directory);
     if (known == null) {
       return false;
     }
-    PageRequest request;
+    ByteString after;
     int max;
     synchronized (known) {
-      if (known.isPrefetching || known.lookups < known.pageCost) {
+      if (known.isPrefetching
+          || known.lookups < (known.wasPrefetched ? PAGE_COST : FIRST_PAGE_COST)) {
         return false;
       }
-      known.beginPage(directory, known.end, false, nanoTime.getAsLong(), ttlNanos);
-      if (known.isComplete) {
+      known.beginPage(known.end(), false, entryNanos);
+      after = known.end();
+      if (known.isComplete() || (!after.isEmpty() && !space.hasRoom())) {
         return false;
       }
-      request = new PageRequest(directory, known, known.end, known.generation);
-      max = known.max;
+      max = known.wasPrefetched ? PAGE_SIZE : FIRST_PAGE_SIZE;
       known.isPrefetching = true;
+      known.wasPrefetched = true;
       known.lookups = 0;
-      known.pageCost = PAGE_COST;
-      known.max = PAGE_SIZE;
     }
     try {
-      addPage(request, pages.list(directory, request.after, max));
+      pages.list(directory, after, max);
       return true;
     } catch (StatusException e) {
       return false; // the individual lookup that follows reports the error
@@ -252,8 +307,10 @@ final class DirectoryCache {
     }
   }
 
+  // ---- this mount's changes ----
+
   private static int stripe(InodeId directory) {
-    return Math.floorMod(Long.hashCode(directory.value() * 0x9E3779B97F4A7C15L), STRIPES);
+    return Math.floorMod(directory.hashCode(), STRIPES);
   }
 
   /** Returns a counter that changes whenever this mount modifies the directory's entries. */
@@ -261,65 +318,9 @@ final class DirectoryCache {
     return changes.get(stripe(directory));
   }
 
-  /**
-   * Counts an individual lookup whose response stays valid long enough to make prefetching
-   * worthwhile.
-   */
-  void countLookup(InodeId directory) {
-    CachedDirectory known = directories.get(directory, absent -> new CachedDirectory());
-    synchronized (known) {
-      known.lookups++;
-    }
-  }
-
-  /** A page request that is about to be sent. */
-  static final class PageRequest {
-    private final InodeId directory;
-    private final CachedDirectory known;
-    private final ByteString after;
-    private final int generation;
-
-    private PageRequest(
-        InodeId directory, CachedDirectory known, ByteString after, int generation) {
-      this.directory = directory;
-      this.known = known;
-      this.after = after;
-      this.generation = generation;
-    }
-  }
-
-  /**
-   * Registers a request for the entries after a name; {@link #addPage} may follow.
-   *
-   * @param isWalk whether this is a prefetching walk, whose result may be served to other callers
-   *     for a limited time
-   */
-  PageRequest beginPage(InodeId directory, ByteString after, boolean isWalk) {
-    CachedDirectory known = directories.get(directory, absent -> new CachedDirectory());
-    synchronized (known) {
-      known.beginPage(directory, after, isWalk, nanoTime.getAsLong(), ttlNanos);
-      return new PageRequest(directory, known, after, known.generation);
-    }
-  }
-
-  void addPage(PageRequest request, MetaClient.ReadResponse page) {
-    synchronized (request.known) {
-      if (request.known.generation != request.generation
-          || request.known.isComplete
-          || !request.known.end.equals(request.after)) {
-        return;
-      }
-      request.known.addPage(request.directory, request.after, page);
-    }
-    updateWeight(request.directory, request.known);
-  }
-
-  /**
-   * Updates the cache weight of a directory that has grown. An evicted directory is not reinserted,
-   * because it may have missed changes.
-   */
-  private void updateWeight(InodeId directory, CachedDirectory known) {
-    directories.asMap().replace(directory, known, known);
+  /** Must be called last, because a concurrent listing may have seen the previous state. */
+  private void countChange(InodeId directory) {
+    changes.incrementAndGet(stripe(directory));
   }
 
   /**
@@ -327,27 +328,11 @@ final class DirectoryCache {
    *
    * @param dentry the new entry, or null if it was removed
    */
-  void changed(InodeId directory, ByteString name, @Nullable Dentry dentry) {
-    CachedDirectory known = directories.getIfPresent(directory);
-    if (known != null) {
-      boolean weighsMore;
-      synchronized (known) {
-        known.change(name, dentry);
-        weighsMore = Integer.bitCount(known.names.size()) == 1;
-      }
-      if (weighsMore) {
-        updateWeight(directory, known);
-      }
-    }
-    changed(directory);
-  }
-
-  /**
-   * Increments the change counter. Must be called last, because a concurrent listing may have seen
-   * the previous state.
-   */
-  private void changed(InodeId directory) {
-    changes.incrementAndGet(stripe(directory));
+  void changed(InodeId directory, ByteString name, @Nullable Dentry dentry, MutationResult result) {
+    int growth =
+        withDirectory(directory, known -> known.putChanged(name, entry(dentry, 0, null), result));
+    countChange(directory);
+    space.admit(growth, () -> evict(directory, name));
   }
 
   /**
@@ -355,77 +340,91 @@ final class DirectoryCache {
    * names.
    */
   void renamed(
-      InodeId parent, ByteString name, InodeId newParent, ByteString newName, Dentry dentry) {
-    CachedDirectory known = parent.equals(newParent) ? directories.getIfPresent(parent) : null;
-    if (known != null) {
-      synchronized (known) {
-        known.change(newName, dentry);
-        known.change(name, null);
-      }
-      changed(parent);
-    } else {
-      changed(newParent, newName, dentry);
-      changed(parent, name, null);
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName,
+      Dentry dentry,
+      MutationResult result) {
+    if (!parent.equals(newParent)) {
+      changed(newParent, newName, dentry, result);
+      changed(parent, name, null, result);
+      return;
     }
+    int growth =
+        withDirectory(
+            parent,
+            known ->
+                known.putChanged(name, entry(null, 0, null), result)
+                    + known.putChanged(newName, entry(dentry, 0, null), result));
+    countChange(parent);
+    space.admit(
+        growth,
+        () -> {
+          evict(parent, name);
+          evict(parent, newName);
+        });
   }
 
-  /** Invalidates a directory's listing after a change by this mount whose outcome is unknown. */
+  /** Invalidates an entry that may have changed, and with it the directory's listing. */
+  void invalidate(InodeId directory, ByteString name) {
+    ifCached(directory, known -> known.invalidate(name));
+    countChange(directory);
+  }
+
+  /** Invalidates all entries of a directory. */
   void invalidate(InodeId directory) {
-    CachedDirectory known = directories.getIfPresent(directory);
-    if (known != null) {
-      synchronized (known) {
-        known.reset(nanoTime.getAsLong());
-      }
-    }
-    changed(directory);
+    ifCached(directory, CachedDirectory::invalidateAll);
+    countChange(directory);
   }
 
-  /** Looks up a name. Returns null on a cache miss. */
-  MetadataCache.@Nullable LookupResult find(InodeId directory, ByteString name) {
-    CachedDirectory known = directories.getIfPresent(directory);
-    if (known == null) {
-      return null;
-    }
-    synchronized (known) {
-      if (!known.isCompleteAndLeased(directory)) {
-        return null;
-      }
-      Dentry dentry = known.names.get(name);
-      return new MetadataCache.LookupResult(
-          dentry == null ? null : new InodeId(dentry.getChild()), null, true);
-    }
-  }
-
-  /**
-   * Returns the entries after a name, or null on a cache miss.
-   *
-   * @param last the directory's last cached attributes, regardless of age
-   */
-  NamespaceClient.@Nullable DirectoryPage page(
-      InodeId directory, ByteString after, @Nullable Attributes last) {
-    CachedDirectory known = directories.getIfPresent(directory);
-    if (known == null) {
-      return null;
-    }
-    synchronized (known) {
-      if (!known.isCompleteAndLeased(directory)
-          && !known.isFresh(directory, last, nanoTime.getAsLong(), ttlNanos)) {
-        return null;
-      }
-      List<DirectoryEntry> entries = new ArrayList<>();
-      for (Map.Entry<ByteString, Dentry> name : known.names.tailMap(after, false).entrySet()) {
-        if (entries.size() == MetaClient.LIST_PAGE) {
-          return new NamespaceClient.DirectoryPage(entries, false);
-        }
-        entries.add(
-            DirectoryEntry.newBuilder().setName(name.getKey()).setDentry(name.getValue()).build());
-      }
-      return new NamespaceClient.DirectoryPage(entries, true);
-    }
-  }
-
-  /** Invalidates all cached listings. */
   void invalidateAll() {
-    directories.invalidateAll();
+    for (InodeId directory : directories.keySet()) {
+      ifCached(
+          directory,
+          known -> {
+            known.invalidateAll();
+            evictIfUnused(known);
+          });
+    }
+  }
+
+  /** Ends the lease on a directory's entries. */
+  void recall(InodeId directory) {
+    ifCached(directory, CachedDirectory::recall);
+  }
+
+  // ---- eviction ----
+
+  void evict(InodeId directory, ByteString name) {
+    ifCached(
+        directory,
+        known -> {
+          known.evict(name);
+          evictIfUnused(known);
+        });
+  }
+
+  private void evictIdle(long period) {
+    for (CachedDirectory known : directories.values()) {
+      if (!space.needsEviction()) {
+        return;
+      }
+      synchronized (known) {
+        known.evictIdle(period);
+        if (space.clock() - known.lastRequest > period) {
+          evictIfUnused(known);
+        }
+      }
+    }
+  }
+
+  private void evictIfUnused(CachedDirectory known) {
+    if (known.isUnused() && !known.isEvicted) {
+      known.invalidateAll();
+      known.isEvicted = true;
+      directories.remove(known.id, known);
+      space.charge(-DIRECTORY_BYTES);
+    }
   }
 }

@@ -2,7 +2,9 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
 import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
@@ -37,6 +39,9 @@ final class DirectoryReader {
   /** Whether only leased attributes prove that an inode is unchanged. */
   private final boolean needsLeases;
 
+  /** Whether opens can be served from the cache. */
+  private final boolean cachesOpens;
+
   private final Predicate<InodeId> isRemoved;
 
   /**
@@ -52,14 +57,8 @@ final class DirectoryReader {
     this.hasLongTimeouts = options.hasLongTimeouts();
     this.needsLeases = options.validatesWholePaths();
     this.isRemoved = isRemoved;
-    this.names =
-        new DirectoryCache(
-            this::prefetchPage, options.entryTimeout(), options.knownFiles(), System::nanoTime);
-  }
-
-  /** Returns the listing cache, which must be notified of this mount's changes. */
-  DirectoryCache directoryCache() {
-    return names;
+    this.names = cache.directories();
+    this.cachesOpens = options.leases() || !options.openCache().isZero();
   }
 
   /** Whether a response stays valid long enough for prefetched data to be used. */
@@ -73,12 +72,11 @@ final class DirectoryReader {
     if (slow != null) {
       listFrom(parent, name, slow);
     }
-    MetadataCache.LookupResult known = cache.name(parent, name);
+    MetadataCache.LookupResult known = names.find(parent, name);
     if (known == null) {
       known = leased(parent, name);
-      if (known == null && names.prefetchOnMiss(parent)) {
-        known = cache.name(parent, name);
-        known = known != null ? known : names.find(parent, name);
+      if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
+        known = names.find(parent, name);
       }
     }
     if (known == null) {
@@ -86,6 +84,11 @@ final class DirectoryReader {
     }
     if (known.child() == null) {
       throw new StatusException(ErrorCode.ENOENT);
+    }
+    if (!cache.hasRoom()
+        && known.child().partition() == parent.partition()
+        && cache.lastAttributes(known.child()) == null) {
+      return fetchChild(parent, name); // the inode was evicted, and a lookup returns all of it
     }
     if (known.listing() != null) {
       fetchWithSiblings(known.child(), known.listing(), meta.operationTimeout());
@@ -95,8 +98,7 @@ final class DirectoryReader {
 
   /** Returns the lookup result covered by a lease, or null if no lease covers the name. */
   MetadataCache.@Nullable LookupResult leased(InodeId parent, ByteString name) {
-    MetadataCache.LookupResult found = cache.leasedName(parent, name);
-    return found != null ? found : names.find(parent, name);
+    return cache.leasedName(parent, name);
   }
 
   /** See {@link NamespaceClient#versionWithName}. */
@@ -132,51 +134,37 @@ final class DirectoryReader {
   }
 
   /**
-   * A version at which an inode had the name that a response shows, or 0. The metaserver reads the
-   * name before the inode, and only a lease proves that no rename came in between.
-   *
-   * @param inResponse the inode, if the response has it
+   * See {@link NamespaceClient#fetchChild}. A full cache does not prefetch files, so the lookup
+   * then also asks for the chunks that an open needs.
    */
-  private long versionAtLookup(
-      InodeId child,
-      @Nullable Attributes inResponse,
-      MetaClient.ReadResponse response,
-      long requestSequence) {
-    return inResponse != null && (!needsLeases || response.leased(child) != null)
-        ? inResponse.version()
-        : cache.versionBefore(child, requestSequence);
-  }
-
-  /** See {@link NamespaceClient#fetchChild}. */
   InodeId fetchChild(InodeId parent, ByteString name) throws StatusException {
+    boolean hasRoom = cache.hasRoom();
+    long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
-    MetaClient.ReadResponse answer;
-    try {
-      answer = meta.lookup(parent, name);
-    } catch (StatusException e) {
-      if (e.errorCode() == ErrorCode.ENOENT) {
-        cache.putFetched(parent, name, null, null, null, requestSequence);
-      } else if (e.errorCode() == ErrorCode.ESTALE) {
-        cache.invalidate(parent);
+    try (DirectoryRead read = names.beginLookup(parent)) {
+      MetaClient.ReadResponse answer;
+      try {
+        answer = meta.lookup(parent, name, cachesOpens && !hasRoom);
+      } catch (StatusException e) {
+        if (e.errorCode() == ErrorCode.ENOENT) {
+          MetaClient.ReadResponse absent =
+              MetaClient.ReadResponse.unleased(ReadReply.getDefaultInstance());
+          cache.putLookup(read, name, absent, requestSequence, sentAt);
+        } else if (e.errorCode() == ErrorCode.ESTALE) {
+          cache.invalidate(parent);
+        }
+        throw e;
       }
-      throw e;
+      boolean exists = answer.reply().hasDentry();
+      if (staysValid(answer.leased(parent)) && (hasRoom || !exists)) {
+        read.countLookup();
+      }
+      cache.putLookup(read, name, answer, requestSequence, sentAt);
+      if (!exists) {
+        throw new StatusException(ErrorCode.ENOENT);
+      }
+      return new InodeId(answer.reply().getDentry().getChild());
     }
-    if (staysValid(answer.leased(parent))) {
-      names.countLookup(parent);
-    }
-    if (!answer.reply().hasDentry()) {
-      cache.putFetched(parent, name, null, null, answer.leased(parent), requestSequence);
-      throw new StatusException(ErrorCode.ENOENT);
-    }
-    InodeId child = new InodeId(answer.reply().getDentry().getChild());
-    Attributes attributes =
-        answer.reply().getInodesCount() == 0 ? null : Attributes.of(answer.reply().getInodes(0));
-    long version = versionAtLookup(child, attributes, answer, requestSequence);
-    cache.putFetched(parent, name, child, version, null, answer.leased(parent), requestSequence);
-    if (attributes != null) {
-      cache.putRead(attributes, answer.leased(child), requestSequence);
-    }
-    return child;
   }
 
   /**
@@ -236,31 +224,12 @@ final class DirectoryReader {
     return cache.peekAttributes(child);
   }
 
-  /**
-   * Returns a cached page, but only if the stat calls that follow a listing would also hit the
-   * cache. Otherwise returns null, because refetching the page also fetches all its attributes,
-   * which may have been evicted.
-   */
-  private NamespaceClient.@Nullable DirectoryPage cachedPage(InodeId directory, ByteString after) {
-    NamespaceClient.DirectoryPage page =
-        names.page(directory, after, cache.lastAttributes(directory));
-    return page != null
-            && page.entries().stream()
-                .allMatch(
-                    entry ->
-                        cache.isCached(
-                            directory, entry.getName(), new InodeId(entry.getDentry().getChild())))
-        ? page
-        : null;
-  }
-
-  /** Prefetches a page. */
-  private MetaClient.ReadResponse prefetchPage(InodeId directory, ByteString after, int max)
-      throws StatusException {
+  private void prefetchPage(InodeId directory, ByteString after, int max) throws StatusException {
     long requestSequence = cache.currentSequence();
-    MetaClient.ReadResponse answer = listed(directory, after, max);
-    cachePage(directory, answer, cache.newPrefetchListing(), requestSequence);
-    return answer;
+    try (DirectoryRead read = names.beginPage(directory, after, false)) {
+      MetaClient.ReadResponse answer = listed(directory, after, max);
+      cache.putPage(read, answer, cache.newPrefetchListing(), true, requestSequence);
+    }
   }
 
   /**
@@ -271,68 +240,28 @@ final class DirectoryReader {
   NamespaceClient.DirectoryPage list(
       InodeId directory, ByteString after, int max, MetadataCache.ListingState listing)
       throws StatusException {
-    NamespaceClient.DirectoryPage known = cachedPage(directory, after);
+    NamespaceClient.DirectoryPage known = cache.page(directory, after);
     if (known != null) {
       cache.touch(listing);
       return known;
     }
-    DirectoryCache.PageRequest page = names.beginPage(directory, after, false);
     long requestSequence = cache.currentSequence();
-    MetaClient.ReadResponse answer = listed(directory, after, max);
-    if (staysValid(answer.leased(directory))) {
-      names.addPage(page, answer);
+    try (DirectoryRead read = names.beginPage(directory, after, false)) {
+      MetaClient.ReadResponse answer = listed(directory, after, max);
+      List<InodeId> elsewhere =
+          cache.putPage(
+              read, answer, listing, staysValid(answer.leased(directory)), requestSequence);
+      if (!elsewhere.isEmpty()) {
+        listing.addMissing(elsewhere);
+      }
+      cache.touch(listing);
+      return page(answer);
     }
-    List<InodeId> elsewhere = cachePage(directory, answer, listing, requestSequence);
-    if (!elsewhere.isEmpty()) {
-      listing.addMissing(elsewhere);
-    }
-    cache.touch(listing);
-    return page(answer);
   }
 
   private static NamespaceClient.DirectoryPage page(MetaClient.ReadResponse answer) {
     return new NamespaceClient.DirectoryPage(
         answer.reply().getEntriesList(), answer.reply().getEnd());
-  }
-
-  /**
-   * Caches the entries and attributes of a page.
-   *
-   * @param listing see {@link MetadataCache#putFetched}
-   * @return the inodes whose attributes the page lacks
-   */
-  private List<InodeId> cachePage(
-      InodeId directory,
-      MetaClient.ReadResponse page,
-      MetadataCache.@Nullable ListingState listing,
-      long requestSequence) {
-    page.reply()
-        .getInodesList()
-        .forEach(inode -> cache.putFetched(page.fetched(inode), null, requestSequence));
-    List<InodeId> elsewhere = new ArrayList<>();
-    for (DirectoryEntry entry : page.reply().getEntriesList()) {
-      InodeId child = new InodeId(entry.getDentry().getChild());
-      Attributes attributes =
-          entry.getInode().isEmpty() ? null : InodeDecoder.attributes(entry.getInode());
-      long version = versionAtLookup(child, attributes, page, requestSequence);
-      cache.putFetched(
-          directory,
-          entry.getName(),
-          child,
-          version,
-          listing,
-          page.leased(directory),
-          requestSequence);
-      if (attributes != null) {
-        cache.putFetched(
-            new MetaClient.FetchedAttributes(attributes, page.leased(child)),
-            listing,
-            requestSequence);
-      } else {
-        elsewhere.add(child);
-      }
-    }
-    return elsewhere;
   }
 
   /**
@@ -361,14 +290,14 @@ final class DirectoryReader {
   /** See {@link NamespaceClient#listWithAttributes}. */
   NamespaceClient.PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
       throws StatusException {
-    NamespaceClient.DirectoryPage page = cachedPage(directory, after);
+    NamespaceClient.DirectoryPage page = cache.page(directory, after);
     if (page == null) {
-      DirectoryCache.PageRequest walked = names.beginPage(directory, after, true);
       long requestSequence = cache.currentSequence();
-      MetaClient.ReadResponse answer = meta.list(directory, after, MetaClient.LIST_PAGE);
-      cachePage(directory, answer, null, requestSequence);
-      names.addPage(walked, answer);
-      page = page(answer);
+      try (DirectoryRead read = names.beginPage(directory, after, true)) {
+        MetaClient.ReadResponse answer = meta.list(directory, after, MetaClient.LIST_PAGE);
+        cache.putPage(read, answer, null, true, requestSequence);
+        page = page(answer);
+      }
     }
     Map<InodeId, Attributes> known = new HashMap<>();
     List<InodeId> unknown = new ArrayList<>();

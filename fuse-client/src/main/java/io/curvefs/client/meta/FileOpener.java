@@ -1,5 +1,6 @@
 package io.curvefs.client.meta;
 
+import io.curvefs.client.meta.MetadataCache.FirstChunks;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.StatusException;
@@ -9,16 +10,14 @@ import io.curvefs.proto.ReadReply;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Opens files, serving read-only opens from the cache where allowed. When many files are opened one
- * by one, it prefetches adjacent inodes. Thread-safe.
+ * by one, it prefetches adjacent inodes while the cache has room for them. Thread-safe.
  */
 final class FileOpener {
   private final MetaClient meta;
   private final MetadataCache cache;
-  private final OpenCache openCache;
   private final InodePrefetcher prefetcher = new InodePrefetcher(this::prefetch);
 
   /** Whether responses stay valid long enough to make prefetching worthwhile. */
@@ -27,37 +26,23 @@ final class FileOpener {
   FileOpener(MetaClient meta, MetaOptions options, MetadataCache cache) {
     this.meta = meta;
     this.cache = cache;
-    this.openCache = new OpenCache(options.openCache(), options.knownFiles(), LeaseClock::nanos);
     this.prefetches = options.leases() || options.hasLongTimeouts();
   }
 
   /** See {@link NamespaceClient#openCached}. */
   NamespaceClient.OpenedInode openCached(InodeId inode) throws StatusException {
-    boolean mayBeKnown = isOpenable(inode);
-    if (!mayBeKnown && prefetcher.prefetchOnMiss(inode)) {
-      mayBeKnown = isOpenable(inode);
+    boolean mayBeKnown = cache.canOpen(inode);
+    if (!mayBeKnown && cache.hasRoom() && prefetcher.prefetchOnMiss(inode)) {
+      mayBeKnown = cache.canOpen(inode);
     }
     if (mayBeKnown && meta.openLocally(inode)) {
-      NamespaceClient.OpenedInode known = cachedOpen(inode);
+      NamespaceClient.OpenedInode known = cache.open(inode);
       if (known != null) {
         return known;
       }
       meta.closed(inode); // the file was changed or removed before the open was recorded
     }
     return open(inode, false);
-  }
-
-  private boolean isOpenable(InodeId inode) {
-    Attributes last = cache.lastAttributes(inode);
-    return last != null && openCache.contains(last);
-  }
-
-  private NamespaceClient.@Nullable OpenedInode cachedOpen(InodeId inode) {
-    Attributes last = cache.lastAttributes(inode);
-    OpenCache.CachedChunks known = last == null ? null : openCache.find(last);
-    return last == null || known == null
-        ? null
-        : new NamespaceClient.OpenedInode(last, known.chunks(), known.requestedAt());
   }
 
   /**
@@ -79,14 +64,10 @@ final class FileOpener {
     }
     ReadReply reply = answer.reply();
     Attributes attributes = Attributes.of(reply.getInodes(0));
-    cache.put(attributes, answer.leased(inode), requestSequence);
-    FileChunks chunks =
-        FileChunks.newBuilder()
-            .addAllChunks(reply.getChunksList())
-            .setChunksKnown(reply.getChunksKnown())
-            .build();
-    boolean isCacheable = openCache.put(attributes, chunks, answer.leased(inode), sentAt);
-    if (isCacheable && prefetches) {
+    FileChunks chunks = MetadataCache.chunksOf(reply);
+    cache.putFile(
+        attributes, new FirstChunks(chunks, sentAt), answer.leased(inode), requestSequence);
+    if (prefetches && cache.mayCacheChunks(answer.leased(inode)) && cache.hasRoom()) {
       prefetcher.countOpen();
     }
     return new NamespaceClient.OpenedInode(attributes, chunks, sentAt);
@@ -109,19 +90,11 @@ final class FileOpener {
     boolean isCacheable = false;
     for (MetaClient.FetchedFile heard : meta.files(inodes, chunks)) {
       Attributes attributes = Attributes.of(heard.file().getInode());
-      cache.put(attributes, heard.leased(), requestSequence);
-      isCacheable |= openCache.put(attributes, heard.file(), heard.leased(), sentAt);
+      cache.putFile(
+          attributes, new FirstChunks(heard.file(), sentAt), heard.leased(), requestSequence);
+      isCacheable |= cache.mayCacheChunks(heard.leased());
       found.add(heard.file());
     }
     return isCacheable;
-  }
-
-  /** Invalidates the cached open state of a file. */
-  void invalidate(InodeId file) {
-    openCache.invalidate(file);
-  }
-
-  void invalidateAll() {
-    openCache.invalidateAll();
   }
 }

@@ -162,6 +162,17 @@ public final class MetaClient implements AutoCloseable {
     reporter.report(session);
   }
 
+  HeldLeases leases() {
+    return leases;
+  }
+
+  /** Registers a cache for as long as this client exists, unless it uses no leases. */
+  void addLeaseListener(HeldLeases.LeaseListener listener) {
+    if (leaseRenewer != null) {
+      leases.addListener(listener);
+    }
+  }
+
   LockReclaimer reclaimer() {
     return reclaimer;
   }
@@ -359,13 +370,19 @@ public final class MetaClient implements AutoCloseable {
    * Looks up a name. The response contains the dentry, and also the inode if it is stored in the
    * directory's Raft group. If the name does not exist it contains neither; older metaservers fail
    * with ENOENT instead.
+   *
+   * @param withChunks whether to ask for the first chunks of a file too
    */
-  ReadResponse lookup(InodeId parent, ByteString name) throws StatusException {
+  ReadResponse lookup(InodeId parent, ByteString name, boolean withChunks) throws StatusException {
     return readLeased(
         parent,
         ReadRequest.newBuilder()
             .setLookup(
-                Lookup.newBuilder().setParent(parent.value()).setName(name).setMayBeAbsent(true)));
+                Lookup.newBuilder()
+                    .setParent(parent.value())
+                    .setName(name)
+                    .setMayBeAbsent(true)
+                    .setWithChunks(withChunks)));
   }
 
   /**

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param openCache how long read-only opens may use a file's cached metadata; if zero, each open
  *     revalidates it, which gives close-to-open consistency
  * @param operationMax the timeout of one metadata operation, including leader elections
- * @param knownFiles the maximum number of cached files, at about 1 KiB of heap each
+ * @param knownFiles the number of files that stay cached, at up to 200 bytes of heap each
  * @param leases whether leased metadata is served from the cache regardless of its age
  * @param tokens the tokens for a cluster with authentication enabled; null to use the current
  *     user's

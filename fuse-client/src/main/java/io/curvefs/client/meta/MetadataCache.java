@@ -2,104 +2,79 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
 import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.meta.table.CacheSpace;
+import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
 import java.lang.ref.SoftReference;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches directory entries and attributes until the mount's timeouts expire, or for as long as a
- * lease covers them. Results of a directory listing may also be used once after their timeout, by
- * stat calls that follow the listing without a pause, so {@code ls -l} of a large directory sends
- * no per-entry requests. Thread-safe.
+ * Caches directory entries, attributes and the first chunks of files until the mount's timeouts
+ * expire, or for as long as a lease covers them. Results of a directory listing may also be used
+ * once after their timeout, by stat calls that follow the listing without a pause, so {@code ls -l}
+ * of a large directory sends no per-entry requests.
+ *
+ * <p>A file is two packed records within one size limit: its entry in the {@link DirectoryCache},
+ * and its {@link CachedInode}, which the kernel's requests reach by inode number. Thread-safe.
  */
 public final class MetadataCache {
-  /**
-   * The maximum number of listing results, for entries and attributes each. find(1) reads 100,000
-   * names before it requests their attributes.
-   */
-  private static final int LISTED_MAX = 120_000;
+  /** The two records of a file with one extent and a name of about 30 bytes. */
+  private static final int FILE_BYTES = 160;
 
   /**
-   * The number of hash buckets, shared by entries and inodes. A collision at worst prevents a
-   * response from being cached.
+   * The number of hash buckets for this mount's changes. A collision at worst expires a response
+   * that was in flight.
    */
   private static final int CHANGE_BUCKETS = 1 << 16;
 
-  private final LongSupplier nanoTime;
   private final long attributeNanos;
   private final long entryNanos;
-  private final long negativeNanos;
+  private final long openNanos;
 
-  /** About 260 bytes of heap each. */
-  private final TwoSegmentCache<InodeId, CachedInode> inodes;
+  /** Whether only leased attributes prove that an inode is unchanged. */
+  private final boolean needsLeases;
 
-  /** Also about 260 bytes of heap each. */
-  private final TwoSegmentCache<NameKey, CachedDentry> names;
-
-  private static final long NOT_REQUESTED = -1;
+  private final CacheSpace space;
+  private final CacheExpiry expiry;
+  private final InodeMap<CachedInode> inodes;
+  private final DirectoryCache directories;
 
   /**
-   * A sequence number, incremented when this mount changes an entry or inode and when attributes
-   * are cached.
+   * A sequence number, incremented when this mount changes an inode and when attributes are cached.
    */
   private final AtomicLong sequence = new AtomicLong();
 
-  /** The sequence number of the last change, by hash of the changed entry or inode. */
+  /** The sequence number of the last change, by hash of the changed inode. */
   private final AtomicLongArray lastChanges = new AtomicLongArray(CHANGE_BUCKETS);
-
-  /**
-   * The key of a directory entry. Implements equals and hashCode explicitly, as {@link InodeId}
-   * does.
-   */
-  private record NameKey(InodeId parent, ByteString name) {
-    @Override
-    public int hashCode() {
-      return 31 * parent.hashCode() + name.hashCode();
-    }
-
-    @Override
-    public boolean equals(@Nullable Object other) {
-      return other instanceof NameKey key && key.parent.equals(parent) && key.name.equals(name);
-    }
-  }
 
   /**
    * Creates an empty cache.
    *
-   * @param filesMax the maximum number of cached entries and attributes, not counting listing
-   *     results
+   * @param leases if any are granted, they must report to {@link #endLease}
    * @param nanoTime the monotonic clock
    */
-  MetadataCache(
-      Duration attributes,
-      Duration entries,
-      Duration negative,
-      int filesMax,
-      LongSupplier nanoTime) {
-    this.nanoTime = nanoTime;
-    this.attributeNanos = attributes.toNanos();
-    this.entryNanos = entries.toNanos();
-    this.negativeNanos = negative.toNanos();
-    this.inodes =
-        new TwoSegmentCache<>(
-            filesMax,
-            LISTED_MAX,
-            MetadataCache::newest,
-            known -> known.isExpired(nanoTime.getAsLong(), attributeNanos));
-    this.names =
-        new TwoSegmentCache<>(
-            filesMax,
-            LISTED_MAX,
-            (before, later) -> later,
-            known -> known.isExpired(nanoTime.getAsLong(), entryNanos));
+  MetadataCache(MetaOptions options, HeldLeases leases, LongSupplier nanoTime) {
+    this.attributeNanos = options.attributeTimeout().toNanos();
+    this.entryNanos = options.entryTimeout().toNanos();
+    this.openNanos = options.openCache().toNanos();
+    this.needsLeases = options.validatesWholePaths();
+    this.space = new CacheSpace(options.knownFiles(), FILE_BYTES);
+    this.expiry = new CacheExpiry(leases, nanoTime);
+    this.inodes = new InodeMap<>(space, CachedInode::encode, CachedInode::new, null);
+    this.directories = new DirectoryCache(options, space, expiry);
   }
 
   /** A directory listing whose entries are being accessed in order. */
@@ -107,9 +82,13 @@ public final class MetadataCache {
     private static final int PAGES_MAX = 1024;
 
     /** Whether each result may be used once after its timeout. */
-    private final boolean allowsLateUse;
+    final boolean allowsLateUse;
 
-    private volatile long lastUse;
+    /** Identifies the listing in cached values; 1 or more. */
+    final int id;
+
+    /** See {@link CacheExpiry#now}. */
+    volatile long lastUse;
 
     /**
      * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
@@ -118,7 +97,8 @@ public final class MetadataCache {
     @GuardedBy("this")
     private final List<SoftReference<List<InodeId>>> remoteInodes = new ArrayList<>();
 
-    ListingState(boolean allowsLateUse) {
+    ListingState(int id, boolean allowsLateUse) {
+      this.id = id;
       this.allowsLateUse = allowsLateUse;
     }
 
@@ -146,134 +126,22 @@ public final class MetadataCache {
     }
   }
 
-  /** A cached value with its expiry. */
-  private abstract static class CachedValue {
-    private final long freshUntil;
-    final @Nullable ListingState listing;
-
-    /** The lease stamp that validates the value, or null if it is not leased. */
-    final HeldLeases.@Nullable LeaseStamp leased;
-
-    private volatile boolean used;
-
-    CachedValue(
-        long freshUntil, @Nullable ListingState listing, HeldLeases.@Nullable LeaseStamp leased) {
-      this.freshUntil = freshUntil;
-      this.listing = listing;
-      this.leased = leased;
-    }
-
-    boolean isUsable(long now, long pauseNanosMax) {
-      if (!canServe(now, pauseNanosMax)) {
-        return false;
-      }
-      used |= !isFresh(now);
-      touch(now);
-      return true;
-    }
-
-    void touch(long now) {
-      ListingState from = listing;
-      if (from != null) {
-        from.lastUse = now;
-      }
-    }
-
-    boolean isFresh(long now) {
-      return (freshUntil - now > 0 && !isRecalled()) || isLeased();
-    }
-
-    abstract boolean isLeased();
-
-    /** Whether the value was leased and has since been recalled. */
-    abstract boolean isRecalled();
-
-    /**
-     * Whether the value may be used now. A listing result may be used once after its timeout,
-     * unless it was leased, in which case the lease decides.
-     */
-    boolean canServe(long now, long pauseNanosMax) {
-      return isFresh(now) || (leased == null && !isExpired(now, pauseNanosMax));
-    }
-
-    /** Whether the value has expired, disregarding any lease. */
-    boolean isExpired(long now, long pauseNanosMax) {
-      ListingState from = listing;
-      return freshUntil - now <= 0
-          && (from == null || !from.allowsLateUse || used || now - from.lastUse > pauseNanosMax);
-    }
+  /** Returns the directory entries, which must be notified of this mount's changes. */
+  DirectoryCache directories() {
+    return directories;
   }
 
-  private static final class CachedInode extends CachedValue {
-    final Attributes attributes;
-
-    /**
-     * The sequence number from {@link #currentSequence} when the attributes were requested;
-     * negative if they were not requested explicitly.
-     */
-    final long requestSequence;
-
-    /** The sequence number when the attributes were cached. */
-    final long cachedSequence;
-
-    CachedInode(
-        Attributes attributes,
-        long freshUntil,
-        @Nullable ListingState listing,
-        HeldLeases.@Nullable LeaseStamp leased,
-        long requestSequence,
-        long cachedSequence) {
-      super(freshUntil, listing, leased);
-      this.attributes = attributes;
-      this.requestSequence = requestSequence;
-      this.cachedSequence = cachedSequence;
-    }
-
-    @Override
-    boolean isLeased() {
-      return leased != null && leased.isValidFor(attributes.id());
-    }
-
-    @Override
-    boolean isRecalled() {
-      return leased != null && leased.isInvalidated(attributes.id());
-    }
+  /** Whether prefetched metadata would stay cached. */
+  boolean hasRoom() {
+    return space.hasRoom();
   }
 
-  private static final class CachedDentry extends CachedValue {
-    private final InodeId parent;
-
-    /** Null for a negative entry. */
-    final @Nullable InodeId child;
-
-    /** A version of the child at which it had this name; 0 if none is known. */
-    final long childVersion;
-
-    volatile boolean isLookedUp;
-
-    CachedDentry(
-        InodeId parent,
-        @Nullable InodeId child,
-        long childVersion,
-        long freshUntil,
-        @Nullable ListingState listing,
-        HeldLeases.@Nullable LeaseStamp leased) {
-      super(freshUntil, listing, leased);
-      this.parent = parent;
-      this.child = child;
-      this.childVersion = childVersion;
-    }
-
-    @Override
-    boolean isLeased() {
-      return leased != null && leased.isValidForEntries(parent);
-    }
-
-    @Override
-    boolean isRecalled() {
-      return leased != null && leased.isInvalidated(parent);
-    }
+  /** Returns the size of all records. */
+  long bytes() {
+    return space.bytes();
   }
+
+  // ---- directory entries ----
 
   /**
    * A cached lookup result.
@@ -282,84 +150,37 @@ public final class MetadataCache {
    */
   record LookupResult(@Nullable InodeId child, @Nullable ListingState listing, boolean isLeased) {}
 
-  /** Looks up a name. Returns null on a cache miss. */
-  @Nullable LookupResult name(InodeId parent, ByteString name) {
-    CachedDentry known = names.get(new NameKey(parent, name));
-    if (known == null || !known.isUsable(nanoTime.getAsLong(), entryNanos)) {
-      return null;
-    }
-    known.isLookedUp = true;
-    return new LookupResult(known.child, known.listing, known.isLeased());
-  }
-
-  /** Returns the cached attributes, or null on a cache miss. */
-  @Nullable Attributes attributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
-    return known != null && known.isUsable(nanoTime.getAsLong(), attributeNanos)
-        ? known.attributes
-        : null;
-  }
-
   /**
    * Returns the lookup result, or null unless a lease on the directory or on the child inode covers
    * it.
    */
   @Nullable LookupResult leasedName(InodeId parent, ByteString name) {
-    CachedDentry known = names.peek(new NameKey(parent, name));
-    return known != null && (known.isLeased() || isChildUnchanged(known))
-        ? new LookupResult(known.child, null, true)
+    CachedDentry known = directories.peek(parent, name);
+    return known != null && (expiry.isLeased(known) || isChildUnchanged(known))
+        ? new LookupResult(known.childId(), null, true)
         : null;
   }
 
   private boolean isChildUnchanged(CachedDentry known) {
-    Attributes now =
-        known.child == null || known.childVersion == 0 ? null : leasedAttributes(known.child);
-    return now != null && now.version() == known.childVersion;
+    CachedInode now = known.childVersion == 0 ? null : inodeOf(known);
+    return now != null && expiry.isLeased(now) && now.version == known.childVersion;
   }
 
-  /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
-  @Nullable Attributes leasedAttributes(InodeId inode) {
-    CachedInode known = inodes.peek(inode);
-    return known != null && known.isLeased() ? known.attributes : null;
+  private @Nullable CachedInode inodeOf(CachedDentry dentry) {
+    InodeId child = dentry.childId();
+    return child == null ? null : inodes.get(child);
   }
 
   /** See {@link NamespaceClient#versionWithName}. */
   long versionWithName(InodeId parent, ByteString name, InodeId child) {
-    CachedDentry known = names.peek(new NameKey(parent, name));
-    return known != null && child.equals(known.child) ? known.childVersion : 0;
-  }
-
-  /**
-   * The cached version of an inode if it was cached before {@link #currentSequence} returned, else
-   * 0.
-   */
-  long versionBefore(InodeId inode, long requestSequence) {
-    CachedInode known = inodes.peek(inode);
-    return known != null && known.cachedSequence <= requestSequence
-        ? known.attributes.version()
-        : 0;
+    CachedDentry known = directories.peek(parent, name);
+    return known != null && known.child == child.value() ? known.childVersion : 0;
   }
 
   /** Whether a cached entry resolves to the inode. Does not count as a use of the entry. */
   boolean resolvesTo(InodeId parent, ByteString name, InodeId child) {
-    CachedDentry known = names.peek(new NameKey(parent, name));
-    return known != null
-        && child.equals(known.child)
-        && known.canServe(nanoTime.getAsLong(), entryNanos);
-  }
-
-  /**
-   * Like {@link #attributes}, but does not consume the single use of a listing result. Returns null
-   * on a cache miss.
-   */
-  @Nullable Attributes peekAttributes(InodeId inode) {
-    CachedInode known = inodes.peek(inode);
-    long now = nanoTime.getAsLong();
-    if (known == null || !known.canServe(now, attributeNanos)) {
-      return null;
-    }
-    known.touch(now);
-    return known.attributes;
+    CachedDentry known = directories.peek(parent, name);
+    return known != null && known.child == child.value() && expiry.canServe(known, entryNanos);
   }
 
   /**
@@ -368,54 +189,212 @@ public final class MetadataCache {
    * attributes with the listing, so it sends lookups only after they expire.
    */
   @Nullable ListingState slowListingOf(InodeId parent, ByteString name) {
-    CachedDentry known = names.peek(new NameKey(parent, name));
-    if (known == null || known.child == null || known.isLookedUp) {
+    CachedDentry known = directories.peek(parent, name);
+    ListingState listing = known == null || known.isLookedUp ? null : expiry.listingOf(known);
+    if (known == null || listing == null || !listing.allowsLateUse) {
       return null;
     }
-    ListingState listing = known.listing;
-    if (listing == null || !listing.allowsLateUse) {
-      return null;
-    }
-    long now = nanoTime.getAsLong();
-    CachedInode inode = inodes.peek(known.child);
+    CachedInode inode = inodeOf(known);
     boolean isOld =
-        !known.canServe(now, entryNanos)
-            || (inode != null && inode.listing != null && !inode.canServe(now, attributeNanos));
+        !expiry.canServe(known, entryNanos)
+            || (inode != null && inode.listing != 0 && !expiry.canServe(inode, attributeNanos));
     long handedOut = Math.min(entryNanos, attributeNanos);
-    return isOld && now - listing.lastUse <= 2 * handedOut ? listing : null;
+    return isOld && expiry.now() - listing.lastUse <= 2 * handedOut ? listing : null;
+  }
+
+  /**
+   * Returns a page of a complete listing, but only if the stat calls that follow it would also hit
+   * the cache. Otherwise returns null, because refetching the page also fetches all its attributes.
+   */
+  NamespaceClient.@Nullable DirectoryPage page(InodeId directory, ByteString after) {
+    CachedInode last = inodes.get(directory);
+    NamespaceClient.DirectoryPage page =
+        directories.page(directory, after, last == null ? 0 : last.version);
+    return page != null && page.entries().stream().allMatch(this::hasFreshInode) ? page : null;
+  }
+
+  private boolean hasFreshInode(DirectoryEntry entry) {
+    CachedInode inode = inodes.get(new InodeId(entry.getDentry().getChild()));
+    return inode != null && expiry.isFresh(inode);
+  }
+
+  /**
+   * Caches the response to a lookup.
+   *
+   * @param requestSequence see {@link #currentSequence}
+   * @param requestedAt the time of the request on the lease clock
+   */
+  void putLookup(
+      DirectoryRead read,
+      ByteString name,
+      MetaClient.ReadResponse response,
+      long requestSequence,
+      long requestedAt) {
+    InodeId parent = read.directory();
+    ReadReply reply = response.reply();
+    if (!reply.hasDentry()) {
+      int growth = read.put(name, null, 0, response.leased(parent));
+      space.admit(growth, () -> directories.evict(parent, name));
+      return;
+    }
+    InodeId child = new InodeId(reply.getDentry().getChild());
+    Attributes attributes = reply.getInodesCount() == 0 ? null : Attributes.of(reply.getInodes(0));
+    long version = versionAtLookup(child, attributes, response, requestSequence);
+    int growth = read.put(name, reply.getDentry(), version, response.leased(parent));
+    if (attributes != null) {
+      FirstChunks chunks =
+          reply.getChunksKnown() == 0 ? null : new FirstChunks(chunksOf(reply), requestedAt);
+      growth += store(attributes, chunks, null, response.leased(child), requestSequence);
+      expireIfChanged(child, requestSequence);
+    }
+    admitEntry(growth, parent, name, child);
+  }
+
+  /**
+   * Admits an entry with its inode. A file is also evicted as a whole: half of it saves nothing.
+   */
+  private void admitEntry(int growth, InodeId parent, ByteString name, InodeId child) {
+    space.admit(
+        growth,
+        () -> {
+          directories.evict(parent, name);
+          inodes.remove(child);
+        });
+  }
+
+  /**
+   * Caches the entries and attributes of a page.
+   *
+   * @param listing the listing that requested it, or null for a tree walk
+   * @param extendsRange whether the page stays valid long enough to become part of a cached listing
+   * @param requestSequence see {@link #currentSequence}
+   * @return the inodes whose attributes the page lacks
+   */
+  List<InodeId> putPage(
+      DirectoryRead read,
+      MetaClient.ReadResponse page,
+      @Nullable ListingState listing,
+      boolean extendsRange,
+      long requestSequence) {
+    page.reply()
+        .getInodesList()
+        .forEach(inode -> putFetched(page.fetched(inode), null, requestSequence));
+    List<DirectoryEntry> entries = page.reply().getEntriesList();
+    List<InodeId> elsewhere = new ArrayList<>();
+    long[] versions = new long[entries.size()];
+    @Nullable Attributes[] listed = new Attributes[entries.size()];
+    for (int i = 0; i < versions.length; i++) {
+      DirectoryEntry entry = entries.get(i);
+      InodeId child = new InodeId(entry.getDentry().getChild());
+      if (entry.getInode().isEmpty()) {
+        elsewhere.add(child);
+      } else {
+        listed[i] = InodeDecoder.attributes(entry.getInode());
+      }
+      versions[i] = versionAtLookup(child, listed[i], page, requestSequence);
+    }
+    int[] growth = read.putPage(page, versions, listing, extendsRange);
+    for (int i = 0; i < growth.length; i++) {
+      DirectoryEntry entry = entries.get(i);
+      InodeId child = new InodeId(entry.getDentry().getChild());
+      Attributes attributes = listed[i];
+      if (attributes != null) {
+        growth[i] +=
+            store(attributes, null, listing, page.leased(child), CachedInode.NOT_REQUESTED);
+        expireIfChanged(child, requestSequence);
+      }
+      admitEntry(growth[i], read.directory(), entry.getName(), child);
+    }
+    return elsewhere;
+  }
+
+  /**
+   * A version at which an inode had the name that a response shows, or 0. The metaserver reads the
+   * name before the inode, and only a lease proves that no rename came in between. A version that
+   * was cached before the request also qualifies.
+   *
+   * @param inResponse the inode, if the response has it
+   */
+  private long versionAtLookup(
+      InodeId child,
+      @Nullable Attributes inResponse,
+      MetaClient.ReadResponse response,
+      long requestSequence) {
+    if (inResponse != null && (!needsLeases || response.leased(child) != null)) {
+      return inResponse.version();
+    }
+    CachedInode known = inodes.get(child);
+    return known != null && known.cachedSequence <= requestSequence ? known.version : 0;
+  }
+
+  ListingState newListing() {
+    return expiry.newListing(true);
+  }
+
+  /** Creates a listing for a prefetch, whose results cannot be used after their timeout. */
+  ListingState newPrefetchListing() {
+    return expiry.newListing(false);
+  }
+
+  void touch(ListingState listing) {
+    expiry.touch(listing);
+  }
+
+  // ---- attributes ----
+
+  /** Returns the cached attributes, or null on a cache miss. */
+  @Nullable Attributes attributes(InodeId inode) {
+    CachedInode known = inodes.get(inode);
+    if (known == null) {
+      return null;
+    }
+    if (!expiry.isFresh(known)) {
+      if (!expiry.allowsLateUse(known, attributeNanos)) {
+        return null;
+      }
+      modify(inode, same -> same.wasUsedLate |= same.cachedSequence == known.cachedSequence);
+    }
+    expiry.touch(expiry.listingOf(known));
+    return known.attributes(inode);
+  }
+
+  /**
+   * Like {@link #attributes}, but does not consume the single use of a listing result. Returns null
+   * on a cache miss.
+   */
+  @Nullable Attributes peekAttributes(InodeId inode) {
+    CachedInode known = inodes.get(inode);
+    if (known == null || !expiry.canServe(known, attributeNanos)) {
+      return null;
+    }
+    expiry.touch(expiry.listingOf(known));
+    return known.attributes(inode);
   }
 
   /** Whether {@link #attributes} would hit now, possibly only once. */
   boolean canServeAttributes(InodeId inode) {
-    CachedInode known = inodes.peek(inode);
-    return known != null && known.canServe(nanoTime.getAsLong(), attributeNanos);
+    CachedInode known = inodes.get(inode);
+    return known != null && expiry.canServe(known, attributeNanos);
   }
 
-  /** Whether both an entry and its attributes will be served from the cache. */
-  boolean isCached(InodeId parent, ByteString name, InodeId child) {
-    CachedDentry itsName = names.peek(new NameKey(parent, name));
-    CachedInode inode = inodes.peek(child);
-    long now = nanoTime.getAsLong();
-    return itsName != null && itsName.isFresh(now) && inode != null && inode.isFresh(now);
+  /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
+  @Nullable Attributes leasedAttributes(InodeId inode) {
+    CachedInode known = inodes.get(inode);
+    return known != null && expiry.isLeased(known) ? known.attributes(inode) : null;
   }
 
   /** Returns the last cached attributes, regardless of age. */
   @Nullable Attributes lastAttributes(InodeId inode) {
     CachedInode known = inodes.get(inode);
-    return known == null ? null : known.attributes;
+    return known == null ? null : known.attributes(inode);
   }
 
   /**
-   * Selects the more recent of two values. A value requested after the other was cached wins, even
-   * if its version is lower, as after a restore from a backup. Otherwise the higher version wins,
-   * and the second argument wins a tie.
+   * Returns the current sequence number. Call before sending a request, and pass the result when
+   * caching the response.
    */
-  private static CachedInode newest(CachedInode one, CachedInode other) {
-    if (one.requestSequence >= other.cachedSequence
-        || other.requestSequence >= one.cachedSequence) {
-      return one.requestSequence >= other.cachedSequence ? one : other;
-    }
-    return one.attributes.version() > other.attributes.version() ? one : other;
+  long currentSequence() {
+    return sequence.get();
   }
 
   /**
@@ -423,26 +402,18 @@ public final class MetadataCache {
    * of order.
    */
   void put(Attributes attributes) {
-    put(attributes, null);
+    put(attributes, null, CachedInode.NOT_REQUESTED);
   }
 
   /**
-   * Caches attributes that were requested by id or name. Unlike a listing, such a response reflects
-   * every previously acknowledged change.
-   *
-   * @param requestSequence see {@link #currentSequence}
-   */
-  void put(Attributes attributes, long requestSequence) {
-    put(attributes, null, requestSequence);
-  }
-
-  /**
-   * Caches attributes that were requested by id or name, with their lease.
+   * Caches attributes that were requested by id. Unlike a listing, such a response reflects every
+   * previously acknowledged change.
    *
    * @param leased the lease stamp, or null if they are not leased
+   * @param requestSequence see {@link #currentSequence}
    */
   void put(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased, long requestSequence) {
-    put(attributes, null, leased, requestSequence);
+    admit(store(attributes, null, null, leased, requestSequence), attributes.id());
   }
 
   /**
@@ -465,12 +436,8 @@ public final class MetadataCache {
 
   Attributes putMutated(Inode inode, MutationSender.MutationResult changed) {
     Attributes attributes = Attributes.of(inode);
-    put(attributes, null, changed.leased(attributes.id()), NOT_REQUESTED);
+    put(attributes, changed.leased(attributes.id()), CachedInode.NOT_REQUESTED);
     return attributes;
-  }
-
-  void put(Attributes attributes, @Nullable ListingState listing) {
-    put(attributes, listing, null, NOT_REQUESTED);
   }
 
   /**
@@ -483,142 +450,154 @@ public final class MetadataCache {
    */
   void putFetched(
       MetaClient.FetchedAttributes fetched, @Nullable ListingState listing, long requestSequence) {
-    put(fetched.attributes(), listing, fetched.leased(), NOT_REQUESTED);
-    expireIfChanged(fetched.attributes().id(), requestSequence);
+    InodeId inode = fetched.attributes().id();
+    admit(
+        store(fetched.attributes(), null, listing, fetched.leased(), CachedInode.NOT_REQUESTED),
+        inode);
+    expireIfChanged(inode, requestSequence);
+  }
+
+  private void admit(int growth, InodeId inode) {
+    space.admit(growth, () -> inodes.remove(inode));
+  }
+
+  /** Stores an inode and returns the growth in bytes. */
+  private int store(
+      Attributes attributes,
+      @Nullable FirstChunks chunks,
+      @Nullable ListingState listing,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestSequence) {
+    InodeId inode = attributes.id();
+    CachedInode next = new CachedInode(attributes);
+    next.freshUntil = expiry.now() + attributeNanos;
+    next.listing = listing == null ? 0 : listing.id;
+    next.requestSequence = requestSequence;
+    next.cachedSequence = sequence.incrementAndGet();
+    if (chunks != null && mayCacheChunks(leased)) {
+      next.setChunks(chunks.chunks, openNanos == 0 ? 0 : chunks.requestedAt);
+    }
+    return inodes.updateWithoutAdmission(
+        inode,
+        before -> {
+          // Under the lock, so that either the stamp shows a recall or `endLease` finds the value.
+          if (leased != null) {
+            next.wasLeased = true;
+            next.epoch = leased.epochFor(inode);
+            next.chunksEpoch = next.epoch;
+            next.isRecalled = leased.isInvalidated(inode);
+          }
+          return before == null ? next : before.merge(next);
+        });
+  }
+
+  /** Changes an inode's value if it is cached. */
+  private void modify(InodeId inode, Consumer<CachedInode> change) {
+    inodes.updateWithoutAdmission(
+        inode,
+        known -> {
+          if (known != null) {
+            change.accept(known);
+          }
+          return known;
+        });
+  }
+
+  // ---- first chunks ----
+
+  /**
+   * The first chunks of a file, read at the same moment as its attributes.
+   *
+   * @param requestedAt the time of the request on the lease clock
+   */
+  record FirstChunks(FileChunks chunks, long requestedAt) {}
+
+  /** Returns the chunks in the response to an open or a lookup. */
+  static FileChunks chunksOf(ReadReply reply) {
+    return FileChunks.newBuilder()
+        .addAllChunks(reply.getChunksList())
+        .setChunksKnown(reply.getChunksKnown())
+        .build();
+  }
+
+  /** Whether a later open could use chunks that have this lease stamp. */
+  boolean mayCacheChunks(HeldLeases.@Nullable LeaseStamp leased) {
+    return leased != null || openNanos > 0;
+  }
+
+  /** Like {@link #put(Attributes, HeldLeases.LeaseStamp, long)}, with the file's first chunks. */
+  void putFile(
+      Attributes attributes,
+      FirstChunks chunks,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestSequence) {
+    admit(store(attributes, chunks, null, leased, requestSequence), attributes.id());
+  }
+
+  /** Whether {@link #open} would hit now. */
+  boolean canOpen(InodeId file) {
+    CachedInode known = inodes.get(file);
+    return known != null
+        && known.hasChunks()
+        && (expiry.isHeld(known.chunksEpoch) || areChunksFresh(known));
+  }
+
+  /**
+   * Returns the latest known version of a file with its first chunks, or null unless they are
+   * leased or younger than {@code open_cache}.
+   */
+  NamespaceClient.@Nullable OpenedInode open(InodeId file) {
+    CachedInode known = inodes.get(file);
+    if (known == null || !known.hasChunks()) {
+      return null;
+    }
+    long now = LeaseClock.nanos();
+    boolean isLeased = expiry.isHeld(known.chunksEpoch);
+    return isLeased || areChunksFresh(known)
+        ? new NamespaceClient.OpenedInode(
+            known.attributes(file), known.chunks(), isLeased ? now : known.chunksRequestedAt)
+        : null;
+  }
+
+  private boolean areChunksFresh(CachedInode known) {
+    return openNanos > 0 && LeaseClock.nanos() - known.chunksRequestedAt < openNanos;
+  }
+
+  /** Makes the next open of a file send a request. */
+  void invalidateChunks(InodeId file) {
+    modify(file, CachedInode::clearChunks);
+  }
+
+  // ---- invalidation ----
+
+  /** See {@link HeldLeases.LeaseListener}. */
+  void endLease(InodeId inode, boolean isRecall) {
+    modify(
+        inode,
+        known -> {
+          known.epoch = 0;
+          known.chunksEpoch = 0;
+          if (isRecall) {
+            known.recall();
+          }
+        });
+    if (isRecall) {
+      directories.recall(inode);
+    }
+  }
+
+  private static int bucket(InodeId inode) {
+    return inode.hashCode() & (CHANGE_BUCKETS - 1);
+  }
+
+  private void changed(InodeId inode) {
+    lastChanges.accumulateAndGet(bucket(inode), sequence.incrementAndGet(), Math::max);
   }
 
   private void expireIfChanged(InodeId inode, long requestSequence) {
     if (lastChanges.get(bucket(inode)) > requestSequence) {
       markExpired(inode);
     }
-  }
-
-  private void put(
-      Attributes attributes,
-      @Nullable ListingState listing,
-      HeldLeases.@Nullable LeaseStamp leased,
-      long requestSequence) {
-    long fresh = nanoTime.getAsLong() + attributeNanos;
-    long cachedSequence = sequence.incrementAndGet();
-    CachedInode next =
-        new CachedInode(attributes, fresh, listing, leased, requestSequence, cachedSequence);
-    inodes.put(attributes.id(), next, listing != null);
-  }
-
-  /**
-   * Returns the current sequence number. Call before sending a request, and pass the result when
-   * caching the response.
-   */
-  long currentSequence() {
-    return sequence.get();
-  }
-
-  /**
-   * Records that this mount has changed a directory entry, so that responses to earlier requests
-   * are discarded.
-   */
-  void changed(InodeId parent, ByteString name) {
-    NameKey key = new NameKey(parent, name);
-    changed(key);
-    names.invalidate(key);
-  }
-
-  private static int bucket(Object nameOrInode) {
-    return (nameOrInode.hashCode() * 0x9E3779B9) >>> 16; // Fibonacci hashing, Knuth 6.4
-  }
-
-  private void changed(Object nameOrInode) {
-    lastChanges.accumulateAndGet(bucket(nameOrInode), sequence.incrementAndGet(), Math::max);
-  }
-
-  /**
-   * Caches a lookup result from a metaserver.
-   *
-   * @param child the inode, or null if the name does not exist
-   * @param listing the listing that supplied it, or null if it was requested directly
-   * @param leased the lease stamp, or null if it is not leased
-   * @param requestSequence see {@link #currentSequence}
-   */
-  void putFetched(
-      InodeId parent,
-      ByteString name,
-      @Nullable InodeId child,
-      @Nullable ListingState listing,
-      HeldLeases.@Nullable LeaseStamp leased,
-      long requestSequence) {
-    putFetched(parent, name, child, 0, listing, leased, requestSequence);
-  }
-
-  /**
-   * Caches a lookup result with the child's version.
-   *
-   * @param childVersion see {@link #versionWithName}
-   */
-  void putFetched(
-      InodeId parent,
-      ByteString name,
-      @Nullable InodeId child,
-      long childVersion,
-      @Nullable ListingState listing,
-      HeldLeases.@Nullable LeaseStamp leased,
-      long requestSequence) {
-    NameKey key = new NameKey(parent, name);
-    if (lastChanges.get(bucket(key)) > requestSequence) {
-      return;
-    }
-    put(key, child, childVersion, listing, leased);
-    if (lastChanges.get(bucket(key)) > requestSequence) {
-      names.invalidate(key); // changed concurrently, so the put may have restored a stale entry
-    }
-  }
-
-  /**
-   * Caches an entry as this mount has changed it. Call {@link #changed} first.
-   *
-   * @param leased the lease stamp, or null if it is not leased
-   */
-  void putMutated(
-      InodeId parent,
-      ByteString name,
-      @Nullable InodeId child,
-      HeldLeases.@Nullable LeaseStamp leased) {
-    put(new NameKey(parent, name), child, 0, null, leased);
-  }
-
-  private void put(
-      NameKey key,
-      @Nullable InodeId child,
-      long childVersion,
-      @Nullable ListingState listing,
-      HeldLeases.@Nullable LeaseStamp leased) {
-    long fresh = child == null ? negativeNanos : entryNanos;
-    if (child == null && fresh == 0 && leased == null) {
-      names.invalidate(key);
-      return;
-    }
-    CachedDentry next =
-        new CachedDentry(
-            key.parent, child, childVersion, nanoTime.getAsLong() + fresh, listing, leased);
-    names.put(key, next, listing != null);
-  }
-
-  ListingState newListing() {
-    return newListing(true);
-  }
-
-  /** Creates a listing for a prefetch, whose results cannot be used after their timeout. */
-  ListingState newPrefetchListing() {
-    return newListing(false);
-  }
-
-  private ListingState newListing(boolean allowsLateUse) {
-    ListingState listing = new ListingState(allowsLateUse);
-    listing.lastUse = nanoTime.getAsLong();
-    return listing;
-  }
-
-  void touch(ListingState listing) {
-    listing.lastUse = nanoTime.getAsLong();
   }
 
   /**
@@ -631,25 +610,22 @@ public final class MetadataCache {
   }
 
   private void markExpired(InodeId inode) {
-    long now = nanoTime.getAsLong();
-    inodes.replace(
+    modify(
         inode,
-        known ->
-            new CachedInode(
-                known.attributes, now, null, null, known.requestSequence, known.cachedSequence));
+        known -> {
+          known.freshUntil = 0;
+          known.listing = 0;
+          known.epoch = 0;
+        });
   }
 
   void invalidate(InodeId inode) {
     changed(inode);
-    inodes.invalidate(inode);
-  }
-
-  void invalidateName(InodeId parent, ByteString name) {
-    names.invalidate(new NameKey(parent, name));
+    inodes.remove(inode);
   }
 
   void invalidateAll() {
-    inodes.invalidateAll();
-    names.invalidateAll();
+    inodes.clear();
+    directories.invalidateAll();
   }
 }

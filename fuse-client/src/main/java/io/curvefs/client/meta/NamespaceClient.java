@@ -59,19 +59,14 @@ public final class NamespaceClient {
     this.meta = meta;
     this.options = options;
     this.changes = meta.mutations();
-    this.cache =
-        new MetadataCache(
-            options.attributeTimeout(),
-            options.entryTimeout(),
-            options.negativeTimeout(),
-            options.knownFiles(),
-            System::nanoTime);
+    this.cache = new MetadataCache(options, meta.leases(), System::nanoTime);
+    meta.addLeaseListener(cache::endLease);
     this.directories =
         new DirectoryReader(meta, options, cache, inode -> removed.getIfPresent(inode) != null);
-    this.directoryNames = directories.directoryCache();
+    this.directoryNames = cache.directories();
     this.files = new FileOpener(meta, options, cache);
     this.locks = new LockClient(meta, cache);
-    this.mutator = new NamespaceMutator(meta, cache, directoryNames, files, removed);
+    this.mutator = new NamespaceMutator(meta, cache, removed);
     this.batches = new BatchClient(meta, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -124,8 +119,7 @@ public final class NamespaceClient {
 
   /** Invalidates a cached entry and its directory's cached listing. */
   public void invalidateName(InodeId parent, ByteString name) {
-    cache.invalidateName(parent, name);
-    directoryNames.invalidate(parent);
+    directoryNames.invalidate(parent, name);
   }
 
   /** One page of a directory. */
@@ -478,7 +472,5 @@ public final class NamespaceClient {
   /** Invalidates all cached metadata that can be fetched again. */
   public void invalidateAll() {
     cache.invalidateAll();
-    files.invalidateAll();
-    directoryNames.invalidateAll();
   }
 }

@@ -28,7 +28,6 @@ public final class NamespaceMutator {
   private final MutationSender changes;
   private final MetadataCache cache;
   private final DirectoryCache names;
-  private final FileOpener files;
   private final Cache<InodeId, Attributes> removed;
 
   /**
@@ -36,24 +35,12 @@ public final class NamespaceMutator {
    *
    * @param removed receives the inodes that this mount removes, except regular files
    */
-  NamespaceMutator(
-      MetaClient meta,
-      MetadataCache cache,
-      DirectoryCache names,
-      FileOpener files,
-      Cache<InodeId, Attributes> removed) {
+  NamespaceMutator(MetaClient meta, MetadataCache cache, Cache<InodeId, Attributes> removed) {
     this.meta = meta;
     this.changes = meta.mutations();
     this.cache = cache;
-    this.names = names;
-    this.files = files;
+    this.names = cache.directories();
     this.removed = removed;
-  }
-
-  /** Returns the cached lookup result, or null on a cache miss. */
-  private MetadataCache.@Nullable LookupResult name(InodeId parent, ByteString name) {
-    MetadataCache.LookupResult known = cache.name(parent, name);
-    return known != null ? known : names.find(parent, name);
   }
 
   /**
@@ -66,9 +53,7 @@ public final class NamespaceMutator {
       ByteString name,
       @Nullable InodeId child,
       MutationSender.MutationResult changed) {
-    cache.changed(parent, name);
-    cache.putMutated(parent, name, child, changed.leasedEntries(parent));
-    names.changed(parent, name, child == null ? null : dentry(changed.reply().getInode()));
+    names.changed(parent, name, child == null ? null : dentry(changed.reply().getInode()), changed);
     if (!changed.reply().hasParent()) {
       cache.invalidate(parent);
     }
@@ -94,7 +79,6 @@ public final class NamespaceMutator {
    */
   void created(CreateBatch batch, MutationSender.@Nullable MutationResult changed) {
     InodeId parent = new InodeId(batch.getParent());
-    batch.getEntriesList().forEach(entry -> cache.changed(parent, entry.getName()));
     names.invalidate(parent);
     if (changed != null && changed.reply().hasParent()) {
       cache.putMutated(changed.reply().getParent(), changed);
@@ -120,16 +104,15 @@ public final class NamespaceMutator {
       if (e.errorCode() == ErrorCode.EEXIST
           || e.errorCode() == ErrorCode.ENOENT
           || InDoubtRequests.isInDoubt(e)) { // it may have been applied
-        cache.changed(parent, name);
-        names.invalidate(parent);
+        names.invalidate(parent, name);
       }
       throw e;
     }
   }
 
   /**
-   * Runs a mutation that removes a link and so may delete a file. The file is evicted from the open
-   * cache before the removal ends, because opens from the cache are allowed again after that.
+   * Runs a mutation that removes a link and so may delete a file. The file's cached chunks are
+   * dropped before the removal ends, because opens from the cache are allowed again after that.
    */
   private MutationSender.MutationResult removing(
       MetadataCache.@Nullable LookupResult previous, DentryMutation action) throws StatusException {
@@ -140,7 +123,7 @@ public final class NamespaceMutator {
         () -> {
           MutationSender.MutationResult changed = action.run();
           if (previous != null && previous.child() != null) {
-            files.invalidate(previous.child());
+            cache.invalidateChunks(previous.child());
           }
           return changed;
         });
@@ -179,7 +162,7 @@ public final class NamespaceMutator {
   }
 
   public void unlink(InodeId parent, ByteString name) throws StatusException {
-    MetadataCache.LookupResult known = name(parent, name);
+    MetadataCache.LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
         mutateEntry(
@@ -197,7 +180,7 @@ public final class NamespaceMutator {
   }
 
   public void removeDirectory(InodeId parent, ByteString name) throws StatusException {
-    MetadataCache.LookupResult known = name(parent, name);
+    MetadataCache.LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
         mutateEntry(parent, name, () -> changes.change(parent, mutation().setRemoveDir(remove)));
@@ -224,9 +207,8 @@ public final class NamespaceMutator {
                 return batch.run();
               } finally {
                 for (BatchRemover.NamedInode entry : entries) {
-                  cache.changed(parent, entry.name());
                   cache.expire(entry.id());
-                  files.invalidate(entry.id());
+                  cache.invalidateChunks(entry.id());
                 }
                 names.invalidate(parent);
                 cache.expire(parent);
@@ -285,8 +267,8 @@ public final class NamespaceMutator {
       ByteString newName,
       Function<Rename.Builder, MutateRequest.Builder> request)
       throws StatusException {
-    MetadataCache.LookupResult moved = name(parent, name);
-    MetadataCache.LookupResult replaced = name(newParent, newName);
+    MetadataCache.LookupResult moved = names.find(parent, name);
+    MetadataCache.LookupResult replaced = names.find(newParent, newName);
     Rename.Builder rename =
         Rename.newBuilder()
             .setParent(parent.value())
@@ -304,8 +286,6 @@ public final class NamespaceMutator {
       boolean isUnknown = e.errorCode() == ErrorCode.BAD_REQUEST && !mutation.hasRename();
       throw isUnknown ? new StatusException(ErrorCode.EINVAL) : e;
     } finally {
-      cache.changed(parent, name);
-      cache.changed(newParent, newName);
       cache.invalidate(parent);
       cache.invalidate(newParent);
       for (MetadataCache.LookupResult touched :
@@ -317,8 +297,8 @@ public final class NamespaceMutator {
       if (changed != null && changed.reply().getChangedCount() > 0 && !mutation.hasExchange()) {
         renamed(parent, name, newParent, newName, changed);
       } else { // also when both names are links to one file, in which case both remain
-        names.invalidate(parent);
-        names.invalidate(newParent);
+        names.invalidate(parent, name);
+        names.invalidate(newParent, newName);
       }
     }
   }
@@ -329,14 +309,13 @@ public final class NamespaceMutator {
       InodeId newParent,
       ByteString newName,
       MutationSender.MutationResult changed) {
-    cache.putMutated(parent, name, null, changed.leasedEntries(parent));
     if (changed.reply().hasInode()) {
-      names.renamed(parent, name, newParent, newName, dentry(changed.reply().getInode()));
-      Attributes moved = cache.putMutated(changed.reply().getInode(), changed);
-      cache.putMutated(newParent, newName, moved.id(), changed.leasedEntries(newParent));
+      Inode moved = changed.reply().getInode();
+      names.renamed(parent, name, newParent, newName, dentry(moved), changed);
+      cache.putMutated(moved, changed);
     } else {
-      names.invalidate(parent);
-      names.invalidate(newParent);
+      names.invalidate(newParent, newName);
+      names.changed(parent, name, null, changed);
     }
     if (changed.reply().hasParent()) {
       cache.putMutated(changed.reply().getParent(), changed);

@@ -1,10 +1,11 @@
 package io.curvefs.client.vfs;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
-import com.github.benmanes.caffeine.cache.RemovalCause;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.table.CacheSpace;
+import io.curvefs.client.meta.table.InodeMap;
+import io.curvefs.client.meta.table.RecordReader;
+import io.curvefs.client.meta.table.RecordWriter;
 import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
@@ -16,8 +17,10 @@ import org.jspecify.annotations.Nullable;
 final class KernelCacheTracker implements FileDataListener {
   private static final long NONE = -1;
 
-  /** About 130 bytes of heap each. */
-  private final Cache<InodeId, CachedVersions> versions;
+  /** The size of a record whose two versions are equal. */
+  private static final int FILE_BYTES = 20;
+
+  private final InodeMap<CachedVersions> versions;
 
   private volatile @Nullable StalePageListener stalePageListener;
 
@@ -29,11 +32,11 @@ final class KernelCacheTracker implements FileDataListener {
    */
   KernelCacheTracker(int filesMax) {
     this.versions =
-        Caffeine.newBuilder()
-            .maximumSize(filesMax)
-            .executor(Runnable::run)
-            .removalListener(this::onRemoval)
-            .build();
+        new InodeMap<>(
+            new CacheSpace(filesMax, FILE_BYTES),
+            CachedVersions::encode,
+            CachedVersions::decode,
+            this::onRemoval);
   }
 
   /**
@@ -44,9 +47,8 @@ final class KernelCacheTracker implements FileDataListener {
     stalePageListener = listener;
   }
 
-  private void onRemoval(
-      @Nullable InodeId inode, @Nullable CachedVersions last, RemovalCause cause) {
-    if (cause != RemovalCause.REPLACED && inode != null && last != null && last.pages != NONE) {
+  private void onRemoval(InodeId inode, CachedVersions last) {
+    if (last.pages != NONE) {
       notifyStale(inode);
     }
   }
@@ -61,6 +63,17 @@ final class KernelCacheTracker implements FileDataListener {
   /** The data versions of the length and the pages that the kernel has cached. */
   private record CachedVersions(long length, long pages) {
     static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
+
+    byte[] encode() {
+      RecordWriter out = new RecordWriter().signed(length);
+      return (pages == NONE ? out : out.signed(pages - length)).toBytes();
+    }
+
+    static CachedVersions decode(byte[] record) {
+      RecordReader in = new RecordReader(record);
+      long length = in.signed();
+      return new CachedVersions(length, in.hasMore() ? length + in.signed() : NONE);
+    }
   }
 
   /** Records attributes that are about to be returned to the kernel. */
@@ -69,28 +82,14 @@ final class KernelCacheTracker implements FileDataListener {
       return;
     }
     long version = attributes.dataVersion();
-    @Nullable CachedVersions known = versions.getIfPresent(attributes.id());
-    if (known != null
-        && known.length == version
-        && (known.pages == NONE || known.pages == version)) {
-      return; // unchanged, as for most entries of a listing
-    }
-    if (known == null
-        && versions.asMap().putIfAbsent(attributes.id(), new CachedVersions(version, NONE))
-            == null) {
-      return; // fast path, taken for each entry of a first listing
-    }
     boolean[] stale = {false};
-    versions
-        .asMap()
-        .compute(
-            attributes.id(),
-            (id, s) -> {
-              CachedVersions before = orNothing(s);
-              stale[0] =
-                  stalePageListener != null && before.pages != NONE && before.pages != version;
-              return new CachedVersions(version, stale[0] ? version : before.pages);
-            });
+    versions.update(
+        attributes.id(),
+        s -> {
+          CachedVersions before = orNothing(s);
+          stale[0] = stalePageListener != null && before.pages != NONE && before.pages != version;
+          return new CachedVersions(version, stale[0] ? version : before.pages);
+        });
     if (stale[0]) {
       notifyStale(attributes.id());
     }
@@ -98,20 +97,14 @@ final class KernelCacheTracker implements FileDataListener {
 
   /** Records that pages of a file are returned to the kernel without an open. */
   void recordUnopenedRead(Attributes attributes) {
-    @Nullable CachedVersions known = versions.getIfPresent(attributes.id());
-    if (known != null && known.pages != NONE) {
-      return;
-    }
-    versions
-        .asMap()
-        .compute(
-            attributes.id(),
-            (id, s) -> {
-              CachedVersions before = orNothing(s);
-              return before.pages != NONE
-                  ? before
-                  : new CachedVersions(before.length, attributes.dataVersion());
-            });
+    versions.update(
+        attributes.id(),
+        s -> {
+          CachedVersions before = orNothing(s);
+          return before.pages != NONE
+              ? null
+              : new CachedVersions(before.length, attributes.dataVersion());
+        });
   }
 
   private static CachedVersions orNothing(@Nullable CachedVersions before) {
@@ -120,24 +113,24 @@ final class KernelCacheTracker implements FileDataListener {
 
   @Override
   public void changedLocally(InodeId inode, long dataVersion) {
-    versions
-        .asMap()
-        .computeIfPresent(
-            inode,
-            (id, before) ->
-                new CachedVersions(
+    versions.update(
+        inode,
+        before ->
+            before == null
+                ? null
+                : new CachedVersions(
                     before.length == dataVersion - 1 ? dataVersion : before.length,
                     before.pages == dataVersion - 1 ? dataVersion : before.pages));
   }
 
   @Override
   public void localWritesLost(InodeId inode) {
-    versions.invalidate(inode);
+    versions.remove(inode);
   }
 
   /** Whether the kernel has cached the length in these attributes. */
   boolean hasLength(Attributes attributes) {
-    return orNothing(versions.getIfPresent(attributes.id())).length == attributes.dataVersion();
+    return orNothing(versions.get(attributes.id())).length == attributes.dataVersion();
   }
 
   /** The validity of the kernel's cached length and pages at an open. */
@@ -150,15 +143,13 @@ final class KernelCacheTracker implements FileDataListener {
   CacheValidity recordOpen(Attributes attributes) {
     long version = attributes.dataVersion();
     CachedVersions[] found = {CachedVersions.NOTHING};
-    versions
-        .asMap()
-        .compute(
-            attributes.id(),
-            (id, s) -> {
-              CachedVersions before = orNothing(s);
-              found[0] = before;
-              return before.pages >= version ? before : new CachedVersions(before.length, NONE);
-            });
+    versions.update(
+        attributes.id(),
+        s -> {
+          CachedVersions before = orNothing(s);
+          found[0] = before;
+          return before.pages >= version ? null : new CachedVersions(before.length, NONE);
+        });
     return new CacheValidity(found[0].length == version, found[0].pages >= version);
   }
 
@@ -167,17 +158,17 @@ final class KernelCacheTracker implements FileDataListener {
    * dropped older pages.
    */
   void recordFirstUse(InodeId inode, long version) {
-    versions
-        .asMap()
-        .computeIfPresent(
-            inode,
-            (id, before) ->
-                before.pages == NONE ? new CachedVersions(before.length, version) : before);
+    versions.update(
+        inode,
+        before ->
+            before != null && before.pages == NONE
+                ? new CachedVersions(before.length, version)
+                : null);
   }
 
   /** Whether everything the kernel may have cached of a file is at this version or later. */
   boolean isCurrent(Attributes attributes) {
-    CachedVersions known = orNothing(versions.getIfPresent(attributes.id()));
+    CachedVersions known = orNothing(versions.get(attributes.id()));
     return known.length >= attributes.dataVersion() && known.pages >= attributes.dataVersion();
   }
 
@@ -187,11 +178,11 @@ final class KernelCacheTracker implements FileDataListener {
    */
   void recordInvalidation(Attributes attributes) {
     long version = attributes.dataVersion();
-    versions.asMap().compute(attributes.id(), (id, before) -> new CachedVersions(version, version));
+    versions.update(attributes.id(), before -> new CachedVersions(version, version));
   }
 
   /** Treats everything that the kernel has cached as stale. */
   void invalidateAll() {
-    versions.invalidateAll();
+    versions.clear();
   }
 }

@@ -4,10 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.lease.HeldLeases;
-import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
-import io.curvefs.id.SessionId;
-import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
@@ -20,50 +17,49 @@ import org.junit.jupiter.api.Test;
 class DirectoryCacheTest {
   private static final Duration KEPT = Duration.ofMinutes(1);
   private static final InodeId DIRECTORY = new InodeId(7);
-  private static final Dentry FILE = Dentry.newBuilder().setChild(9).build();
-  private static final GroupId GROUP = new GroupId(1);
+  private static final long FILE = 9;
   private static final long VERSION = 3;
 
-  private long now = 1_000_000_000_000L;
   private int pages;
   private boolean isLeased = true;
   private final TreeSet<Integer> numbers = new TreeSet<>();
-  private final HeldLeases leases = new HeldLeases(() -> now);
+  private final CacheFixture fixture = new CacheFixture(KEPT, Duration.ZERO, 10_000);
+  private final HeldLeases leases = fixture.leases;
   private @Nullable Runnable whileListing;
-  private final DirectoryCache names = new DirectoryCache(this::list, KEPT, 1000, () -> now);
+  private final DirectoryCache names = fixture.names;
 
-  private MetaClient.ReadResponse list(InodeId directory, ByteString after, int max) {
+  private void list(ByteString after, int max, boolean isWalk) {
     pages++;
-    HeldLeases.LeaseStamp question = leases.stamp(GROUP);
-    ReadReply.Builder page =
-        ReadReply.newBuilder()
-            .addInodes(Inode.newBuilder().setId(directory.value()).setVersion(VERSION))
-            .setLease(isLeased ? 1 : 0);
-    numbers.stream()
-        .map(DirectoryCacheTest::name)
-        .filter(name -> name.toStringUtf8().compareTo(after.toStringUtf8()) > 0)
-        .limit(max)
-        .forEach(
-            name -> page.addEntries(DirectoryEntry.newBuilder().setName(name).setDentry(FILE)));
-    if (whileListing != null) {
-      whileListing.run();
+    try (DirectoryCache.DirectoryRead read = names.beginPage(DIRECTORY, after, isWalk)) {
+      HeldLeases.LeaseStamp question = leases.stamp(CacheFixture.GROUP);
+      ReadReply.Builder page =
+          ReadReply.newBuilder()
+              .addInodes(Inode.newBuilder().setId(DIRECTORY.value()).setVersion(VERSION))
+              .setLease(isLeased ? 1 : 0);
+      numbers.stream()
+          .map(DirectoryCacheTest::name)
+          .filter(name -> name.toStringUtf8().compareTo(after.toStringUtf8()) > 0)
+          .limit(max)
+          .map(
+              name ->
+                  DirectoryEntry.newBuilder().setName(name).setDentry(CacheFixture.dentry(FILE)))
+          .forEach(page::addEntries);
+      if (whileListing != null) {
+        whileListing.run();
+      }
+      page.setEnd(page.getEntriesCount() < max);
+      fixture.cache.putPage(
+          read, new MetaClient.ReadResponse(page.build(), question, Set.of()), null, true, 0);
     }
-    return new MetaClient.ReadResponse(
-        page.setEnd(page.getEntriesCount() < max).build(), question, Set.of());
-  }
-
-  private static Attributes version(long version) {
-    return Attributes.of(Inode.newBuilder().setId(DIRECTORY.value()).setVersion(version).build());
   }
 
   private NamespaceClient.@Nullable DirectoryPage page(ByteString after) {
-    return names.page(DIRECTORY, after, version(VERSION));
+    return names.page(DIRECTORY, after, VERSION);
   }
 
   /** Lists the directory whole. */
   private void list(boolean isWalk) {
-    DirectoryCache.PageRequest asked = names.beginPage(DIRECTORY, ByteString.EMPTY, isWalk);
-    names.addPage(asked, list(DIRECTORY, ByteString.EMPTY, 1000));
+    list(ByteString.EMPTY, 1000, isWalk);
   }
 
   private static ByteString name(int number) {
@@ -76,14 +72,15 @@ class DirectoryCacheTest {
   }
 
   private void lease() {
-    leases.useSession(new SessionId(1));
-    leases.accept(new SessionId(1), GROUP, 1, now + Duration.ofHours(1).toNanos());
+    fixture.lease(1);
   }
 
   private void lookUp(int times) {
     for (int i = 0; i < times; i++) {
-      names.prefetchOnMiss(DIRECTORY);
-      names.countLookup(DIRECTORY);
+      names.prefetchOnMiss(DIRECTORY, (directory, after, max) -> list(after, max, false));
+      try (DirectoryCache.DirectoryRead read = names.beginLookup(DIRECTORY)) {
+        read.countLookup();
+      }
     }
   }
 
@@ -97,7 +94,7 @@ class DirectoryCacheTest {
     assertThat(isAbsent(name(2))).isTrue();
     assertThat(isAbsent(name(1))).isFalse();
 
-    names.changed(DIRECTORY, name(2), FILE);
+    fixture.change(DIRECTORY, name(2), FILE);
     assertThat(isAbsent(name(2))).isFalse();
     leases.invalidate(DIRECTORY);
     assertThat(isAbsent(name(3))).as("another mount has changed it").isFalse();
@@ -106,7 +103,7 @@ class DirectoryCacheTest {
   @Test
   void a_name_made_here_while_the_directory_is_listed_is_not_absent() {
     lease();
-    whileListing = () -> names.changed(DIRECTORY, name(5), FILE);
+    whileListing = () -> fixture.change(DIRECTORY, name(5), FILE);
     lookUp(DirectoryCache.FIRST_PAGE_COST + 1);
     assertThat(isAbsent(name(4))).isTrue();
     assertThat(isAbsent(name(5))).isFalse();
@@ -116,7 +113,7 @@ class DirectoryCacheTest {
   void a_name_made_here_before_the_directory_is_listed_is_absent_if_another_has_removed_it() {
     lease();
     lookUp(1);
-    names.changed(DIRECTORY, name(5), FILE);
+    fixture.change(DIRECTORY, name(5), FILE);
     lookUp(DirectoryCache.FIRST_PAGE_COST);
     assertThat(isAbsent(name(5))).isTrue();
   }
@@ -134,7 +131,7 @@ class DirectoryCacheTest {
   void a_name_removed_here_while_the_directory_is_listed_is_absent() {
     lease();
     numbers.add(5);
-    whileListing = () -> names.changed(DIRECTORY, name(5), null);
+    whileListing = () -> fixture.change(DIRECTORY, name(5), 0);
     lookUp(DirectoryCache.FIRST_PAGE_COST + 1);
     assertThat(isAbsent(name(5))).isTrue();
   }
@@ -147,8 +144,8 @@ class DirectoryCacheTest {
     }
     assertThat(page(ByteString.EMPTY)).isNull();
     list(false);
-    names.changed(DIRECTORY, name(70), null);
-    names.changed(DIRECTORY, name(200), FILE);
+    fixture.change(DIRECTORY, name(70), 0);
+    fixture.change(DIRECTORY, name(200), FILE);
 
     NamespaceClient.DirectoryPage page = page(name(49));
     assertThat(page).isNotNull();
@@ -165,10 +162,10 @@ class DirectoryCacheTest {
     list(false);
     assertThat(page(ByteString.EMPTY)).as("listed for itself").isNull();
     list(true);
-    names.changed(DIRECTORY, name(2), FILE);
+    fixture.change(DIRECTORY, name(2), FILE);
     assertThat(page(ByteString.EMPTY).entries()).hasSize(2);
     assertThat(isAbsent(name(3))).as("another mount may have made it").isFalse();
-    now += KEPT.toNanos();
+    fixture.now += KEPT.toNanos();
     assertThat(page(ByteString.EMPTY)).isNull();
   }
 
@@ -176,7 +173,7 @@ class DirectoryCacheTest {
   void a_directory_that_was_walked_ahead_is_listed_anew_once_there_is_news_of_it() {
     isLeased = false;
     list(true);
-    assertThat(names.page(DIRECTORY, ByteString.EMPTY, version(VERSION + 1))).isNull();
+    assertThat(names.page(DIRECTORY, ByteString.EMPTY, VERSION + 1)).isNull();
     assertThat(page(ByteString.EMPTY)).isNotNull();
     names.invalidate(DIRECTORY);
     assertThat(page(ByteString.EMPTY)).as("a change was not answered").isNull();
@@ -191,9 +188,15 @@ class DirectoryCacheTest {
   @Test
   void what_is_changed_here_gives_a_directory_another_number() {
     long before = names.changeCount(DIRECTORY);
-    names.changed(DIRECTORY, name(1), FILE);
+    fixture.change(DIRECTORY, name(1), FILE);
     long between = names.changeCount(DIRECTORY);
-    names.renamed(DIRECTORY, name(1), DIRECTORY, name(2), FILE);
+    names.renamed(
+        DIRECTORY,
+        name(1),
+        DIRECTORY,
+        name(2),
+        CacheFixture.dentry(FILE),
+        fixture.mutated(Set.of(DIRECTORY)));
     assertThat(Set.of(before, between, names.changeCount(DIRECTORY))).hasSize(3);
   }
 
@@ -203,13 +206,13 @@ class DirectoryCacheTest {
     isLeased = false;
     lookUp(DirectoryCache.FIRST_PAGE_COST + 1);
     isLeased = true;
-    now += KEPT.toNanos() + 1;
+    fixture.now += KEPT.toNanos() + 1;
     whileListing =
         () -> {
           whileListing = null;
-          names.changed(DIRECTORY, name(5), FILE);
-          now += KEPT.toNanos() + 1;
-          names.beginPage(DIRECTORY, ByteString.EMPTY, false); // begins anew, and forgets the name
+          fixture.change(DIRECTORY, name(5), FILE);
+          fixture.now += KEPT.toNanos() + 1;
+          names.beginPage(DIRECTORY, ByteString.EMPTY, false).close(); // begins anew
         };
     lookUp(DirectoryCache.PAGE_COST + 1);
     assertThat(isAbsent(name(5))).isFalse();
@@ -232,7 +235,7 @@ class DirectoryCacheTest {
     isLeased = false;
     lookUp(100);
     assertThat(pages).isEqualTo(1);
-    now += KEPT.toNanos() + 1;
+    fixture.now += KEPT.toNanos() + 1;
     lookUp(100);
     assertThat(pages).isEqualTo(2);
     assertThat(isAbsent(name(2))).isFalse();

@@ -277,9 +277,20 @@ record NamespaceReadService(
       return null;
     }
     ReadReply.Builder reply = ReadReply.newBuilder().setDentry(dentry);
-    Inode inode = namespace.inode(new InodeId(dentry.getChild()));
-    if (inode != null) {
-      reply.addInodes(inode);
+    boolean withChunks = lookup.getWithChunks() && dentry.getType() == FileType.REGULAR;
+    InodeId child = new InodeId(dentry.getChild());
+    if (withChunks) {
+      InodeWithChunks found =
+          readConsistently(
+              namespace, child, inode -> firstChunks(namespace, inode, CHUNKS_WITH_OPEN));
+      if (found != null) {
+        reply.addInodes(found.inode).addAllChunks(found.chunks).setChunksKnown(CHUNKS_WITH_OPEN);
+      }
+    } else {
+      Inode inode = namespace.inode(child);
+      if (inode != null) {
+        reply.addInodes(inode);
+      }
     }
     return reply.build();
   }

@@ -39,8 +39,17 @@ public final class LeaseTable {
    */
   public static final Duration LEASE = Duration.ofSeconds(10);
 
-  /** Covers 4 million inodes. Inodes in further ranges are not leased. */
-  private static final int RANGES_MAX = 1 << 14;
+  /** The heap that one range takes. */
+  private static final int RANGE_BYTES = 720;
+
+  /** A group's table may take this part of the heap: almost 6 million inodes for each 512 MiB. */
+  private static final int HEAP_PART = 32;
+
+  /** Covers 4 million inodes. */
+  private static final int RANGES_MIN = 1 << 14;
+
+  /** Inodes in further ranges are not leased. */
+  private final int rangesMax;
 
   private final LongSupplier nanoTime;
   private final Consumer<SessionId> onUnresponsive;
@@ -127,6 +136,17 @@ public final class LeaseTable {
       Collection<SessionId> earlierTermHolders,
       LongSupplier nanoTime,
       Consumer<SessionId> onUnresponsive) {
+    this(term, earlierTermHolders, nanoTime, onUnresponsive, Runtime.getRuntime().maxMemory());
+  }
+
+  LeaseTable(
+      long term,
+      Collection<SessionId> earlierTermHolders,
+      LongSupplier nanoTime,
+      Consumer<SessionId> onUnresponsive,
+      long heapBytes) {
+    this.rangesMax =
+        (int) Math.max(RANGES_MIN, Math.min(1 << 20, heapBytes / HEAP_PART / RANGE_BYTES));
     this.lastNumber = term << 32;
     this.earlierTermHolders = new HashSet<>(earlierTermHolders);
     this.nanoTime = nanoTime;
@@ -213,7 +233,7 @@ public final class LeaseTable {
     RangeKey key = RangeKey.of(file);
     LeasedRange range = ranges.get(key);
     if (range == null) {
-      if (ranges.size() == RANGES_MAX) {
+      if (ranges.size() == rangesMax) {
         return false;
       }
       range = new LeasedRange();
@@ -228,7 +248,7 @@ public final class LeaseTable {
     int fileSystem;
     List<InodeId> inodes;
     synchronized (this) {
-      if (ranges.size() < RANGES_MAX || isEvicting) {
+      if (ranges.size() < rangesMax || isEvicting) {
         return;
       }
       isEvicting = true;

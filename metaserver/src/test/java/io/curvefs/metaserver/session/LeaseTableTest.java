@@ -21,7 +21,7 @@ class LeaseTableTest {
   private final LeaseTable leases = table(List.of());
 
   private LeaseTable table(List<SessionId> earlier) {
-    return new LeaseTable(5, earlier, () -> now, silent::add);
+    return new LeaseTable(5, earlier, () -> now, silent::add, 256 << 20);
   }
 
   private static List<InodeId> inodes(long first, long count) {
@@ -144,6 +144,15 @@ class LeaseTableTest {
     now++;
     leases.begin(FILE_SYSTEM, List.of(FILE), ONE).end();
     assertThat(leases.lease(lease, reading, FILE_SYSTEM, List.of(FILE))).containsExactly(FILE);
+  }
+
+  @Test
+  void the_smallest_heap_of_a_metaserver_leases_five_million_files_in_one_group() {
+    LeaseTable table = new LeaseTable(5, List.of(), () -> now, silent::add, 495 << 20);
+    List<InodeId> oneOfEachRange =
+        LongStream.rangeClosed(1, 5_500_000 >> 8).mapToObj(i -> new InodeId(i << 8)).toList();
+    long lease = table.renew(ONE).lease();
+    assertThat(table.lease(lease, table.readTimestamp(), FILE_SYSTEM, oneOfEachRange)).isEmpty();
   }
 
   @Test

@@ -8,9 +8,11 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.function.LongSupplier;
@@ -30,8 +32,8 @@ public final class HeldLeases implements AutoCloseable {
   private static final double USABLE_FRACTION = 0.9;
 
   /**
-   * The number of hash buckets. Inodes share buckets; a collision at worst causes an unnecessary
-   * request.
+   * The number of hash buckets. Inodes share buckets; a collision at worst keeps a response that
+   * was in flight from being cached.
    */
   private static final int BUCKETS = 1 << 16;
 
@@ -61,8 +63,13 @@ public final class HeldLeases implements AutoCloseable {
   /** This mount's in-flight mutations, by Raft group. */
   private final Map<GroupId, InFlightMutations> inFlight = new ConcurrentHashMap<>();
 
-  /** The sequence number of the last {@link #invalidateAll}. */
-  private volatile long allInvalidated;
+  /** The leases that have not been released, by epoch. */
+  private final Map<Integer, Lease> byEpoch = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
+  private int lastEpoch;
+
+  private final List<LeaseListener> listeners = new CopyOnWriteArrayList<>();
 
   /** The newest lease of each group, which may have expired. */
   @GuardedBy("this")
@@ -75,16 +82,36 @@ public final class HeldLeases implements AutoCloseable {
   @GuardedBy("this")
   private boolean closed;
 
+  /**
+   * A cache that stores epochs. It takes the epoch from a {@link LeaseStamp} and stores it under
+   * the same lock that this listener takes, so that it misses no change.
+   */
+  @FunctionalInterface
+  public interface LeaseListener {
+    /**
+     * Drops the epoch of an inode. Runs on an I/O thread, so it must not block.
+     *
+     * @param isRecall whether the directory's entries lose their epoch too; false for this mount's
+     *     own changes
+     */
+    void endLease(InodeId inode, boolean isRecall);
+  }
+
   /** A lease granted by one Raft group's leader. */
   private static final class Lease {
     final long number;
+    final InFlightMutations inFlight;
     volatile long end;
+
+    /** Replaced by {@link #invalidateAll}. */
+    volatile int epoch;
 
     /** No new lease is accepted before this time. Null if there is no such restriction. */
     final @Nullable Long inDoubtUntil;
 
-    Lease(long number, long end, @Nullable Long inDoubtUntil) {
+    Lease(long number, InFlightMutations inFlight, long end, @Nullable Long inDoubtUntil) {
       this.number = number;
+      this.inFlight = inFlight;
       this.end = end;
       this.inDoubtUntil = inDoubtUntil;
     }
@@ -139,7 +166,8 @@ public final class HeldLeases implements AutoCloseable {
    */
   public final class LeaseStamp {
     private final InFlightMutations inFlight;
-    private final @Nullable Lease lease;
+    private final long lease;
+    private final int epoch;
     private final long invalidationSequence;
 
     /** The sequence number of the last {@link #completeMutation} that the response reflects. */
@@ -147,18 +175,20 @@ public final class HeldLeases implements AutoCloseable {
 
     private LeaseStamp(
         InFlightMutations inFlight,
-        @Nullable Lease lease,
+        long lease,
+        int epoch,
         long invalidationSequence,
         long changes) {
       this.inFlight = inFlight;
       this.lease = lease;
+      this.epoch = epoch;
       this.invalidationSequence = invalidationSequence;
       this.changes = changes;
     }
 
     /** Returns the number of the lease under which the request was sent, or 0 if none. */
     public long lease() {
-      return lease == null ? 0 : lease.number;
+      return lease;
     }
 
     /**
@@ -169,9 +199,22 @@ public final class HeldLeases implements AutoCloseable {
       return invalidated.get(bucket(inode)) > invalidationSequence;
     }
 
+    /**
+     * Returns the epoch to cache with the inode, or 0 if the inode has changed since the request
+     * was sent; see {@link #isHeld}.
+     */
+    public int epochFor(InodeId inode) {
+      return changed.get(bucket(inode)) <= changes ? epochForEntries(inode) : 0;
+    }
+
+    /** Like {@link #epochFor}, for the directory's entries that this mount has not changed. */
+    public int epochForEntries(InodeId directory) {
+      return isInvalidated(directory) ? 0 : epoch;
+    }
+
     /** Whether the response is still valid for the inode. */
     public boolean isValidFor(InodeId inode) {
-      return changed.get(bucket(inode)) <= changes && isValidForEntries(inode);
+      return isHeld(epochFor(inode));
     }
 
     /**
@@ -179,15 +222,7 @@ public final class HeldLeases implements AutoCloseable {
      * has changed.
      */
     public boolean isValidForEntries(InodeId directory) {
-      // Order matters: a lease that is valid now was also valid during the preceding invalidation
-      // check.
-      if (lease == null
-          || invalidated.get(bucket(directory)) > invalidationSequence
-          || allInvalidated > invalidationSequence) {
-        return false;
-      }
-      long now = nanoTime.getAsLong();
-      return lease.end - now > 0 && !inFlight.isOverdue(now);
+      return isHeld(epochForEntries(directory));
     }
   }
 
@@ -200,13 +235,34 @@ public final class HeldLeases implements AutoCloseable {
     this.nanoTime = nanoTime;
   }
 
+  public void addListener(LeaseListener listener) {
+    listeners.add(listener);
+  }
+
+  /**
+   * Whether metadata that was cached with this epoch may be served now. An epoch is a small number
+   * that stands for one lease until it is released or everything is invalidated; 0 is never held.
+   * Read the epoch from the cache first: a lease that is valid now was also valid during that read.
+   */
+  public boolean isHeld(int epoch) {
+    Lease lease = epoch == 0 ? null : byEpoch.get(epoch);
+    if (lease == null) {
+      return false;
+    }
+    long now = nanoTime.getAsLong();
+    return lease.end - now > 0 && !lease.inFlight.isOverdue(now);
+  }
+
   /**
    * Captures the lease state. Call before sending a request, and store the result with the leased
    * part of the response.
    */
   public synchronized LeaseStamp stamp(GroupId group) {
     long now = sequence.get();
-    return new LeaseStamp(inFlightOf(group), leases.get(group), now, now);
+    Lease held = leases.get(group);
+    return held == null
+        ? new LeaseStamp(inFlightOf(group), 0, 0, now, now)
+        : new LeaseStamp(held.inFlight, held.number, held.epoch, now, now);
   }
 
   private InFlightMutations inFlightOf(GroupId group) {
@@ -230,6 +286,7 @@ public final class HeldLeases implements AutoCloseable {
   /** Invalidates all responses about an inode, including those still in flight. */
   public void invalidate(InodeId inode) {
     invalidated.accumulateAndGet(bucket(inode), sequence.incrementAndGet(), Math::max);
+    listeners.forEach(listener -> listener.endLease(inode, true));
   }
 
   /**
@@ -242,14 +299,31 @@ public final class HeldLeases implements AutoCloseable {
   public LeaseStamp completeMutation(PendingMutation change, Collection<InodeId> inodes) {
     long number = sequence.incrementAndGet();
     inodes.forEach(inode -> changed.accumulateAndGet(bucket(inode), number, Math::max));
+    listeners.forEach(listener -> inodes.forEach(inode -> listener.endLease(inode, false)));
     LeaseStamp stamp = change.stamp;
     stamp.inFlight.remove(change);
-    return new LeaseStamp(stamp.inFlight, stamp.lease, stamp.invalidationSequence, number);
+    return new LeaseStamp(
+        stamp.inFlight, stamp.lease, stamp.epoch, stamp.invalidationSequence, number);
   }
 
   /** Invalidates all responses. */
   public synchronized void invalidateAll() {
-    allInvalidated = sequence.incrementAndGet();
+    leases.values().forEach(this::beginEpoch);
+  }
+
+  @GuardedBy("this")
+  private void beginEpoch(Lease lease) {
+    byEpoch.remove(lease.epoch);
+    lease.epoch = ++lastEpoch;
+    byEpoch.put(lease.epoch, lease);
+  }
+
+  /** Releases the group's lease and installs another. */
+  @GuardedBy("this")
+  private void replace(GroupId group, long number, long end, @Nullable Long inDoubtUntil) {
+    Lease next = new Lease(number, inFlightOf(group), end, inDoubtUntil);
+    release(leases.put(group, next));
+    beginEpoch(next);
   }
 
   /**
@@ -260,10 +334,8 @@ public final class HeldLeases implements AutoCloseable {
     GroupId group = change.group;
     change.stamp.inFlight.remove(change);
     Lease held = leases.get(group);
-    release(held);
     long now = nanoTime.getAsLong();
-    leases.put(
-        group, new Lease(held == null ? 0 : held.number, now, now + IN_DOUBT_PERIOD.toNanos()));
+    replace(group, held == null ? 0 : held.number, now, now + IN_DOUBT_PERIOD.toNanos());
   }
 
   /** Switches to the given session and releases the leases of any other session. */
@@ -304,14 +376,14 @@ public final class HeldLeases implements AutoCloseable {
     if (held != null && held.number == number && doubted == null) {
       held.end = end;
     } else if (held == null || held.number <= number) {
-      release(held);
-      leases.put(group, new Lease(number, end, null));
+      replace(group, number, end, null);
     }
   }
 
   private void release(@Nullable Lease lease) {
     if (lease != null) {
       lease.end = nanoTime.getAsLong();
+      byEpoch.remove(lease.epoch);
     }
   }
 
@@ -328,9 +400,8 @@ public final class HeldLeases implements AutoCloseable {
   public synchronized void release(GroupId group, long number) {
     Lease held = leases.get(group);
     if (held == null || held.number < number) {
-      release(held);
       Long doubted = held == null ? null : held.inDoubtUntil;
-      leases.put(group, new Lease(number, nanoTime.getAsLong(), doubted));
+      replace(group, number, nanoTime.getAsLong(), doubted);
     }
   }
 

@@ -55,10 +55,11 @@ public record DiskCacheOptions(
    */
   static DiskCacheOptions from(Map<String, String> given, Path directoryDefault) {
     MinFreeSpace free = MountOptionCatalog.CACHE_FREE.valueIn(given);
+    long bytesMax = MountOptionCatalog.CACHE_SIZE.valueIn(given);
     return new DiskCacheOptions(
         MountOptionCatalog.CACHE_DIR.valueIn(given, FileNameCodec.of(directoryDefault)),
-        MountOptionCatalog.CACHE_SIZE.valueIn(given),
-        MountOptionCatalog.CACHE_FILES.valueIn(given),
+        bytesMax,
+        MountOptionCatalog.CACHE_FILES.valueIn(given, HeapDefaults.cacheFiles(bytesMax)),
         free.ratio(),
         free.bytes(),
         MountOptionCatalog.CACHE_POPULATE.valueIn(given),

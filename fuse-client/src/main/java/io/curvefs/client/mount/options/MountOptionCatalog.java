@@ -73,7 +73,7 @@ final class MountOptionCatalog {
       CACHES.add(
           "cache_files",
           OptionSyntax.COUNT,
-          "1000000",
+          "adaptive: cache_size / 64K, at least 1000000",
           "maximum number of blocks (up to 4 MiB each) in the disk cache across all directories",
           "1");
   static final MountOption<MinFreeSpace> CACHE_FREE =
@@ -160,8 +160,8 @@ final class MountOptionCatalog {
       METADATA.add(
           "known_files",
           OptionSyntax.COUNT,
-          Integer.toString(MetaOptions.KNOWN_FILES),
-          "maximum number of files in the metadata cache; each takes 1 KiB of heap",
+          "1/32 of the memory, at least 1500000",
+          "number of files that stay in the metadata cache; each takes about 200 bytes of heap",
           "1");
   static final MountOption<Boolean> NO_OPEN =
       METADATA.toggle(

@@ -147,7 +147,7 @@ public record MountOptions(
                 MountOptionCatalog.NEGATIVE_TIMEOUT.valueIn(given),
                 MountOptionCatalog.OPEN_CACHE.valueIn(given),
                 MountOptionCatalog.META_TIMEOUT.valueIn(given),
-                MountOptionCatalog.KNOWN_FILES.valueIn(given),
+                MountOptionCatalog.KNOWN_FILES.valueIn(given, HeapDefaults.knownFiles()),
                 !isOn(MountOptionCatalog.NO_LEASES, given),
                 MountOptionCatalog.TOKEN_FILE.isSetIn(given)
                     ? TokenSource.of(MountOptionCatalog.TOKEN_FILE.valueIn(given))

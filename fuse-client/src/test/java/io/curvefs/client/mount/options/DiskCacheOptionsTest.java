@@ -26,6 +26,13 @@ class DiskCacheOptionsTest {
   }
 
   @Test
+  void cache_files_follows_cache_size_within_limits() {
+    assertThat(parse("cache_size=1M").filesMax()).isEqualTo(1_000_000);
+    assertThat(parse("cache_size=200G").filesMax()).isEqualTo(3_276_800);
+    assertThat(parse("cache_size=100T").filesMax()).isEqualTo(64_000_000);
+  }
+
+  @Test
   void every_option_is_understood() {
     assertThat(
             parse(

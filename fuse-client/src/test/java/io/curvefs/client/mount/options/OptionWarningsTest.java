@@ -22,7 +22,7 @@ class OptionWarningsTest {
     "cache_size=102400, is only 100.0 KiB",
     "cache_free=50, is only 50 B: write 10%",
     "read_ahead=32, is only 32 B",
-    "cache_size=20T, raise cache_files to 5242880",
+    "'cache_size=20T,cache_files=1000000', raise cache_files to 5242880",
     "memory_cache=8G, exceed the available memory",
     "write_buffer=7500M, exceed the available memory",
     "writeback_deadline=5, has no effect without option writeback"
@@ -38,6 +38,7 @@ class OptionWarningsTest {
         "cache_size=0,read_ahead=0,cache_free=0",
         "cache_size=500G,cache_free=5%,memory_cache=4G",
         "cache_files=1000",
+        "cache_size=20T",
         "writeback,writeback_size=1G"
       })
   void what_works_is_passed_over(String options) {

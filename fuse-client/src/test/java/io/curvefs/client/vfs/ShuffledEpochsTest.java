@@ -1,0 +1,155 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.testing.Crowd;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import java.util.function.UnaryOperator;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Counts the metadata requests of shuffled epochs under leases, with the default timeouts. */
+@Timeout(240)
+class ShuffledEpochsTest {
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
+  private static final int FILES = 2_000;
+  private static final int CLASSES = 4;
+
+  /** Few files have data, because uploads would take most of the test's time. */
+  private static final int FILES_PER_UPLOAD = 25;
+
+  private static LocalCluster cluster;
+
+  private final Random random = new Random(1);
+
+  @BeforeAll
+  static void writeDataset(@TempDir Path directory) throws Exception {
+    cluster = LocalCluster.start(directory, 1, 1);
+    cluster.createFileSystem("fs");
+    try (LocalMount writer = new LocalMount(cluster, "fs")) {
+      Vfs vfs = writer.vfs;
+      List<InodeId> classes = new ArrayList<>();
+      for (int i = 0; i < CLASSES; i++) {
+        classes.add(vfs.make(CALLER, vfs.root(), name(i), FileType.DIRECTORY, 0755, 0).id());
+      }
+      Crowd.make(
+          FILES,
+          file -> {
+            long handle =
+                vfs.createOpen(CALLER, classes.get(file % CLASSES), name(file), 0644).handle();
+            if (file % FILES_PER_UPLOAD == 0) {
+              vfs.write(handle, 0, name(file).asReadOnlyByteBuffer());
+              vfs.flush(handle);
+            }
+            vfs.release(handle);
+          });
+    }
+    Thread.sleep(3_100); // an inode that has just changed is not leased
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  private static ByteString name(int number) {
+    return ByteString.copyFromUtf8("n01440764_" + number + "_of_a_dataset_with_long_names.JPEG");
+  }
+
+  private static LocalMount mount(int knownFiles) throws Exception {
+    Duration second = Duration.ofSeconds(1);
+    MetaOptions options =
+        new MetaOptions(
+            second,
+            second,
+            Duration.ZERO,
+            Duration.ZERO,
+            Duration.ofMinutes(1),
+            knownFiles,
+            true,
+            null);
+    LocalMount mount = new LocalMount(cluster, "fs", options, 64 << 20, UnaryOperator.identity());
+    mount.vfs.paths().track((parent, name) -> true);
+    while (!mount.namespace.isLeased(InodeId.ROOT, name(0))) {
+      mount.namespace.fetchChild(InodeId.ROOT, name(0));
+      Thread.sleep(10);
+    }
+    return mount;
+  }
+
+  private static InodeId lookUp(Vfs vfs, InodeId parent, ByteString name) throws IOException {
+    var found = vfs.paths().lookup(parent, name, 1);
+    assertThat(vfs.paths().mayCache(parent, name, found)).isTrue();
+    return found.id();
+  }
+
+  private static double requests(LocalMount mount) {
+    return List.of("LOOKUP", "OPEN", "GET_INODES", "GET_FILES", "GET_CHUNKS", "LIST_DIRECTORY")
+        .stream()
+        .mapToDouble(mount::requests)
+        .sum();
+  }
+
+  /** Opens and reads all files as the kernel would, and returns the requests for each. */
+  private List<Integer> epoch(LocalMount mount) throws IOException {
+    Vfs vfs = mount.vfs;
+    List<Integer> files = new ArrayList<>(IntStream.range(0, FILES).boxed().toList());
+    Collections.shuffle(files, random);
+    List<Integer> costs = new ArrayList<>();
+    for (int file : files) {
+      double before = requests(mount);
+      InodeId inode = lookUp(vfs, lookUp(vfs, vfs.root(), name(file % CLASSES)), name(file));
+      long handle = vfs.open(inode, Vfs.OpenMode.READ, 1).handle();
+      ByteBuffer data = ByteBuffer.allocate(100);
+      vfs.read(handle, 0, data);
+      vfs.release(handle);
+      assertThat(ByteString.copyFrom(data.flip()))
+          .isEqualTo(file % FILES_PER_UPLOAD == 0 ? name(file) : ByteString.EMPTY);
+      costs.add((int) (requests(mount) - before));
+    }
+    return costs;
+  }
+
+  @Test
+  void the_second_epoch_over_a_dataset_that_fits_sends_no_request() throws Exception {
+    try (LocalMount mount = mount(2 * FILES)) {
+      assertThat(epoch(mount).stream().mapToInt(cost -> cost).sum()).isLessThan(FILES / 5);
+      Thread.sleep(1_100); // only leases may serve the next epoch
+      assertThat(epoch(mount)).containsOnly(0);
+    }
+  }
+
+  @Test
+  void a_miss_in_a_dataset_that_does_not_fit_costs_one_request_and_no_prefetch() throws Exception {
+    int knownFiles = FILES * 2 / 5;
+    try (LocalMount mount = mount(knownFiles)) {
+      epoch(mount);
+      epoch(mount);
+      double prefetches = mount.requests("GET_FILES") + mount.requests("LIST_DIRECTORY");
+      for (int i = 0; i < 2; i++) {
+        List<Integer> costs = epoch(mount);
+        assertThat(costs).containsOnly(0, 1);
+        assertThat(Collections.frequency(costs, 0)).isGreaterThan(knownFiles * 9 / 10);
+      }
+      assertThat(mount.requests("GET_FILES") + mount.requests("LIST_DIRECTORY"))
+          .isEqualTo(prefetches);
+    }
+  }
+}
