@@ -18,7 +18,7 @@ final class CommandList {
           Map.entry("Get started", List.of("quickstart", "stop")),
           Map.entry(
               "Mount and use",
-              List.of("mount", "umount", "warmup", "clone", "remove", "summary", "trash")),
+              List.of("mount", "umount", "copy", "warmup", "clone", "remove", "summary", "trash")),
           Map.entry("Manage file systems", List.of("fs", "volume", "quota", "cachecluster")),
           Map.entry(
               "Run a cluster", List.of("metaserver", "cluster", "balance", "clients", "csi", "s3")),

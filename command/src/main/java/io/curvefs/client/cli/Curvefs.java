@@ -12,6 +12,7 @@ import io.curvefs.cli.clone.CloneCommand;
 import io.curvefs.cli.cluster.BalanceCommand;
 import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
+import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadCommand;
 import io.curvefs.cli.fs.FsCommand;
@@ -47,6 +48,7 @@ import picocli.CommandLine.Command;
       VolumeCommand.class,
       TrashCommand.class,
       QuotaCommand.class,
+      CopyCommand.class,
       CloneCommand.class,
       RemoveCommand.class,
       InfoCommand.class,

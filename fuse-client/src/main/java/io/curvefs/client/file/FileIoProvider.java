@@ -39,6 +39,11 @@ public interface FileIoProvider extends AutoCloseable {
    */
   default void awaitVisible() throws IOException {}
 
+  /** Returns null on volumes, where blocks are reserved for a file that exists. */
+  default @Nullable SliceUploader sliceUploader() {
+    return null;
+  }
+
   default UploadBacklog backlog() {
     return UploadBacklog.NONE;
   }

@@ -97,7 +97,7 @@ public final class TreeJobHandle implements AutoCloseable {
 
   private void sendMessage(byte[] message) throws IOException {
     int errno;
-    while ((errno = set(TreeJobs.INPUT, message)) == ErrorCode.EAGAIN.code()) {
+    while ((errno = set(TreeJobs.INPUT, message)) == Errno.EBUSY) {
       LockSupport.parkNanos(RETRY_NANOS);
     }
     if (errno != 0) {

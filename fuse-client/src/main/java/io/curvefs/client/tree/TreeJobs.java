@@ -27,7 +27,7 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
   /** Set on a directory, to a {@code TreeRequest}. */
   public static final String START = TREE_PREFIX + "start.";
 
-  /** Set to the job's next input, or to nothing at its end. Fails with EAGAIN while it is full. */
+  /** Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. */
   public static final String INPUT = TREE_PREFIX + "input.";
 
   /** Set to anything. */
@@ -112,6 +112,7 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
+      case COPY -> new CopyJob(mount, request.getCopy());
       case KIND_NOT_SET -> throw new StatusException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -157,7 +158,7 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
         throw new StatusException(ErrorCode.EBADF);
       }
       if (!job.offerInput(value)) {
-        throw new StatusException(ErrorCode.EAGAIN);
+        throw new StatusException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
       }
     } else {
       return false;

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
@@ -261,6 +262,10 @@ final class OpenFiles {
     for (FileHandle writer : writers) {
       writer.throwIfDataDropped();
     }
+  }
+
+  @Nullable SliceUploader sliceUploader() {
+    return data.sliceUploader();
   }
 
   /** See {@link FileIoProvider#awaitVisible}. */

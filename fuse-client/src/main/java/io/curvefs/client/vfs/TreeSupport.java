@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.BatchRemover;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.StatusException;
@@ -100,6 +101,11 @@ public final class TreeSupport {
       chargeQuota(parent, bytes, batch.getEntriesCount());
       return namespace.batches().create(batch);
     }
+  }
+
+  /** See {@link io.curvefs.client.file.FileIoProvider#sliceUploader}. */
+  public @Nullable SliceUploader sliceUploader() {
+    return files.sliceUploader();
   }
 
   /** Blocks until the data that this mount wrote to a file is committed. */

@@ -6,6 +6,7 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBuffer;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
@@ -158,6 +159,11 @@ public final class ObjectIoProvider implements FileIoProvider {
         file.awaitVisible();
       }
     }
+  }
+
+  @Override
+  public SliceUploader sliceUploader() {
+    return new ObjectSliceUploader(store);
   }
 
   @Override

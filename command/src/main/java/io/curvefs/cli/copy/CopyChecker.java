@@ -1,0 +1,286 @@
+package io.curvefs.cli.copy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.copy.CopySource.Segment;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.CopyRules;
+import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Arrays;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Compares a source with its copy, which it reads through the mount: contents byte by byte, and
+ * attributes. Small files are compared in parallel. Not thread-safe; single use.
+ */
+final class CopyChecker {
+  static final int LISTED_MAX = 10_000;
+
+  private static final int SETUID_AND_SETGID = 06000;
+  private static final int PENDING_MAX = 1024;
+  private static final long PENDING_BYTES_MAX = 64 << 20;
+
+  /**
+   * The outcome of a check.
+   *
+   * @param listed the reasons of the first differences, by path
+   */
+  record CheckResult(long entries, long bytes, long differences, Map<String, String> listed) {}
+
+  /** A comparison, whose result is empty if there is no difference. */
+  private record Pending(String path, int bytes, CompletableFuture<String> difference) {}
+
+  private final CopySource source;
+  private final Path destination;
+  private final boolean comparesOwners;
+  private final ExecutorService workers;
+  private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
+  private final Deque<Pending> pending = new ArrayDeque<>();
+  private final Map<String, String> listed = new LinkedHashMap<>();
+  private long pendingBytes;
+  private long unlisted;
+  private long entries;
+  private long bytes;
+
+  /** The last directory that is known to be reached without a symbolic link. */
+  private Path directory;
+
+  /**
+   * Creates a checker.
+   *
+   * @param destination a real path
+   * @param comparesOwners false for a user who cannot preserve owners, nor then the setuid and
+   *     setgid bits
+   */
+  CopyChecker(CopySource source, Path destination, boolean comparesOwners, int threads) {
+    this.source = source;
+    this.destination = destination;
+    this.directory = destination;
+    this.comparesOwners = comparesOwners;
+    this.workers = Executors.newFixedThreadPool(threads);
+  }
+
+  /**
+   * Runs the check.
+   *
+   * @param progress receives the number of entries so far
+   */
+  CheckResult run(LongConsumer progress) throws IOException {
+    try {
+      for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
+        start(entry);
+        while (pending.size() > PENDING_MAX || pendingBytes > PENDING_BYTES_MAX) {
+          collect();
+        }
+        progress.accept(entries);
+      }
+      while (!pending.isEmpty()) {
+        collect();
+      }
+      return new CheckResult(entries, bytes, listed.size() + unlisted, listed);
+    } finally {
+      workers.shutdownNow();
+    }
+  }
+
+  /** If an archive has several entries for a path, the last one counts. */
+  private void collect() {
+    Pending oldest = pending.remove();
+    pendingBytes -= oldest.bytes();
+    String difference = oldest.difference().join();
+    listed.remove(oldest.path());
+    if (!difference.isEmpty() && listed.size() < LISTED_MAX) {
+      listed.put(oldest.path(), difference);
+    } else if (!difference.isEmpty()) {
+      unlisted++;
+    }
+  }
+
+  private void start(CopyEntry entry) throws IOException {
+    String name = FileNameCodec.of(entry.getPath().toByteArray());
+    String difference = entry.getProblem();
+    try {
+      if (difference.isEmpty()) {
+        Path copy = resolve(entry.getPath());
+        if (copy.equals(destination) && entry.getInode().getType() == FileType.DIRECTORY) {
+          return; // a destination that existed keeps its own attributes
+        }
+        name = FileNameCodec.of(destination.relativize(copy));
+        difference = reachParent(copy);
+        if (difference.isEmpty()) {
+          startComparing(entry, name, copy);
+          return;
+        }
+      }
+    } catch (StatusException | CopySource.UnreadableFileException e) {
+      difference = String.valueOf(e.getMessage());
+    }
+    add(name, 0, CompletableFuture.completedFuture(difference));
+  }
+
+  private void add(String name, int heldBytes, CompletableFuture<String> difference) {
+    entries++;
+    pendingBytes += heldBytes;
+    pending.add(new Pending(name, heldBytes, difference));
+  }
+
+  private Path resolve(ByteString path) throws StatusException {
+    Path resolved = destination;
+    for (ByteString name : CopyRules.names(path)) {
+      resolved = resolved.resolve(FileNameCodec.path(FileNameCodec.of(name.toByteArray())));
+    }
+    return resolved;
+  }
+
+  /** Returns a difference if the path leads through a symbolic link. */
+  private String reachParent(Path copy) {
+    for (Path above = copy.getParent();
+        above != null && !directory.startsWith(above);
+        above = above.getParent()) {
+      if (Files.isSymbolicLink(above)) {
+        return "its path leads through a symbolic link";
+      }
+    }
+    Path parent = copy.getParent();
+    directory = parent != null && parent.startsWith(destination) ? parent : destination;
+    return "";
+  }
+
+  private void startComparing(CopyEntry entry, String name, Path copy) throws IOException {
+    Inode inode = entry.getInode();
+    Path target = entry.hasHardLink() ? resolve(entry.getHardLink()) : null;
+    boolean hasData = CopyStreamWriter.hasData(entry);
+    bytes += hasData ? inode.getLength() : 0;
+    if (hasData && inode.getLength() > buffer.length) {
+      String difference = compare(inode, copy, null, null);
+      add(
+          name,
+          0,
+          CompletableFuture.completedFuture(
+              difference.isEmpty() ? compareLarge(copy, inode.getLength()) : difference));
+      return;
+    }
+    byte[] data = hasData ? readWhole((int) inode.getLength()) : null;
+    add(
+        name,
+        data == null ? 0 : data.length,
+        CompletableFuture.supplyAsync(() -> compare(inode, copy, target, data), workers));
+  }
+
+  private byte[] readWhole(int length) throws IOException {
+    byte[] data = new byte[length];
+    for (Segment next = source.read(buffer); next != null; next = source.read(buffer)) {
+      System.arraycopy(buffer, 0, data, (int) next.offset(), next.length());
+    }
+    return data;
+  }
+
+  private String compare(Inode wanted, Path copy, @Nullable Path target, byte @Nullable [] data) {
+    try {
+      LocalInode found = LocalInode.of(copy);
+      if (target != null) {
+        return found.key().equals(LocalInode.of(target).key()) ? "" : "the hard link differs";
+      }
+      String difference = compareAttributes(wanted, found.inode());
+      if (difference.isEmpty() && data != null) {
+        return contentDifference(0, Arrays.mismatch(data, Files.readAllBytes(copy)));
+      }
+      return difference;
+    } catch (IOException e) {
+      return describe(e);
+    }
+  }
+
+  private String compareAttributes(Inode wanted, Inode found) {
+    int ignored = comparesOwners ? 0 : SETUID_AND_SETGID;
+    if (wanted.getType() != found.getType()) {
+      return "the type differs";
+    }
+    if (!wanted.getSymlinkTarget().equals(found.getSymlinkTarget())) {
+      return "the target differs";
+    }
+    if (wanted.getLength() != found.getLength()) {
+      return "the size is %d instead of %d".formatted(found.getLength(), wanted.getLength());
+    }
+    if (wanted.getRdev() != found.getRdev()) {
+      return "the device number differs";
+    }
+    if ((wanted.getMode() | ignored) != (found.getMode() | ignored)) {
+      return "the mode is %o instead of %o".formatted(found.getMode(), wanted.getMode());
+    }
+    if (comparesOwners && !owner(wanted).equals(owner(found))) {
+      return "the owner or group differs";
+    }
+    return wanted.getMtime().equals(found.getMtime()) ? "" : "the modification time differs";
+  }
+
+  private static List<Integer> owner(Inode inode) {
+    return List.of(inode.getUid(), inode.getGid());
+  }
+
+  /** Compares segment by segment. The copy must have zeros between them. */
+  private String compareLarge(Path copy, long length) throws IOException {
+    FileChannel opened;
+    try {
+      opened = FileChannel.open(copy);
+    } catch (IOException e) {
+      return describe(e);
+    }
+    try (FileChannel file = opened) {
+      byte[] zeros = new byte[buffer.length];
+      ByteBuffer found = ByteBuffer.allocate(buffer.length);
+      Segment next = source.read(buffer);
+      for (long at = 0; at < length; at += found.limit()) {
+        boolean isData = next != null && next.offset() == at;
+        long end = next == null ? length : next.offset() + (isData ? next.length() : 0);
+        found.clear().limit((int) Math.min(zeros.length, end - at));
+        String difference = compareRange(file, at, found, isData ? buffer : zeros);
+        if (!difference.isEmpty()) {
+          return difference;
+        }
+        next = isData ? source.read(buffer) : next;
+      }
+      return "";
+    }
+  }
+
+  private static String compareRange(FileChannel file, long at, ByteBuffer found, byte[] wanted) {
+    try {
+      for (int count = 0; count >= 0 && found.hasRemaining(); ) {
+        count = file.read(found, at + found.position());
+      }
+    } catch (IOException e) {
+      return describe(e);
+    }
+    return contentDifference(
+        at, ByteBuffer.wrap(wanted, 0, found.limit()).mismatch(found.duplicate().flip()));
+  }
+
+  private static String contentDifference(long offset, int mismatch) {
+    return mismatch < 0 ? "" : "the content differs at byte " + (offset + mismatch);
+  }
+
+  private static String describe(IOException failure) {
+    return failure instanceof NoSuchFileException
+        ? "missing"
+        : "cannot be read: " + LocalInode.reason(failure);
+  }
+}

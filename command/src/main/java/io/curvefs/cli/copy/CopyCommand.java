@@ -1,0 +1,227 @@
+package io.curvefs.cli.copy;
+
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NotDirectoryException;
+import java.nio.file.Path;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Copies a directory or a tar archive into a mount, or compares it with an earlier copy. */
+@Command(
+    name = "copy",
+    description = {
+      "Copy a directory or a tar archive into a mount. Files are uploaded in parallel and created"
+          + " in batches, which is much faster than cp or tar for small files.",
+      "Modes, times and links are preserved, and owners if you have permission to set them."
+          + " A file appears only when it is complete. Files whose size and modification time"
+          + " match are not copied again, so the same command resumes an interrupted copy.",
+      "Entries that would leave DST are skipped. The exit status is 1 if any entry was skipped."
+    },
+    footerHeading = "%nExamples:%n",
+    footer = {
+      "  curvefs copy /data/imagenet /mnt/train/imagenet",
+      "  curvefs copy imagenet.tar.gz /mnt/train/imagenet",
+      "  zstd -dc imagenet.tar.zst | curvefs copy - /mnt/train/imagenet",
+      "  curvefs copy --check /data/imagenet /mnt/train/imagenet"
+    })
+public final class CopyCommand implements Callable<Integer> {
+  private static final int CAP_CHOWN_BIT = 1;
+
+  @Parameters(
+      index = "0",
+      paramLabel = "SRC",
+      description =
+          "A directory, or a tar archive, which may be compressed with gzip or bzip2."
+              + " '-' reads an archive from standard input.")
+  private Path source;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "DST",
+      description =
+          "The directory in a mount that receives the contents of SRC. It is created if necessary.")
+  private Path destination;
+
+  @Option(
+      names = "--check",
+      description =
+          "Copy nothing; compare DST with SRC byte by byte, and exit with 1 if anything differs.")
+  private boolean check;
+
+  @Option(
+      names = "--overwrite",
+      description = "Also replace files whose size and modification time match.")
+  private boolean overwrite;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "32",
+      description =
+          "Number of files read, and of batches or files committed, in parallel. The mount"
+              + " chooses the number of uploads. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print the result as JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
+    }
+    if (check && overwrite) {
+      throw new IllegalArgumentException("--check copies nothing: omit --overwrite or --check");
+    }
+    Path target = resolveDestination();
+    try (CopyReport report = new CopyReport(json)) {
+      return check ? check(target, report) : copy(target, report);
+    }
+  }
+
+  /** Returns the real path that the destination has, or will have once it is created. */
+  private Path resolveDestination() throws IOException {
+    Path absolute = destination.toAbsolutePath();
+    Path existing = absolute;
+    while (!Files.exists(existing, LinkOption.NOFOLLOW_LINKS) && existing.getParent() != null) {
+      existing = existing.getParent();
+    }
+    Path real = existing.toRealPath();
+    if (!Files.isDirectory(real)) {
+      throw new NotDirectoryException(FileNameCodec.of(existing));
+    }
+    Path target = real;
+    for (int i = existing.getNameCount(); i < absolute.getNameCount(); i++) {
+      target = target.resolve(absolute.getName(i));
+    }
+    if (!target.normalize().startsWith(real)) {
+      throw new IOException(FileNameCodec.of(destination) + ": does not exist");
+    }
+    if (MountTable.containing(real).isEmpty()) {
+      throw new IOException(
+          FileNameCodec.of(destination)
+              + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
+    }
+    return target.normalize();
+  }
+
+  private boolean isStandardInput() {
+    return source.toString().equals("-");
+  }
+
+  /**
+   * Opens the source.
+   *
+   * @param earlier a copy whose identical files need not be read
+   */
+  private CopySource openSource(Path target, @Nullable Path earlier) throws IOException {
+    if (!isStandardInput() && Files.isDirectory(source)) {
+      Path root = source.toRealPath();
+      if (target.startsWith(root)) {
+        throw new IOException(
+            "%s is inside %s: choose a destination outside the source"
+                .formatted(FileNameCodec.of(destination), FileNameCodec.of(source)));
+      }
+      return new DirectorySource(root, earlier, threads);
+    }
+    InputStream archive = isStandardInput() ? System.in : Files.newInputStream(source);
+    try {
+      return new TarSource(archive);
+    } catch (IOException e) {
+      archive.close();
+      throw ofSource(e);
+    }
+  }
+
+  private IOException ofSource(IOException failure) {
+    return failure instanceof FileSystemException
+        ? failure
+        : new IOException(
+            (isStandardInput() ? "standard input" : FileNameCodec.of(source))
+                + ": "
+                + failure.getMessage(),
+            failure);
+  }
+
+  private int copy(Path target, CopyReport report) throws IOException {
+    boolean isNew = !Files.exists(target);
+    CopySource entries = openSource(target, isNew || overwrite ? null : target);
+    CopyTree.Builder request =
+        CopyTree.newBuilder()
+            .setOverwrite(overwrite)
+            .setNewDestination(isNew)
+            .setDirectoryMode(0777 & ~(int) processStatus("Umask", 8, 022));
+    try (TreeJobHandle job =
+        TreeJobHandle.start(
+            Files.createDirectories(target),
+            TreeRequest.newBuilder().setThreads(threads).setCopy(request).build())) {
+      CopySender sender = new CopySender(entries, job);
+      Thread thread = new Thread(sender, "copy-sender");
+      thread.setDaemon(true); // it may be waiting for its source when the job fails
+      thread.start();
+      TreeStatus last = TreeJobRunner.await(job, report);
+      Throwable failure = sender.failure();
+      report.copied(!last.hasFailure() && failure == null);
+      if (failure != null && !(failure instanceof IOException)) {
+        throw new IllegalStateException("reading the source failed unexpectedly", failure);
+      }
+      // The job is cancelled if the sender cannot reach it, and the sender then knows why.
+      if (last.hasFailure()
+          && (failure == null || last.getFailure().getErrno() != ErrorCode.EINTR.code())) {
+        throw new IOException(
+            TreeJobRunner.describe(destination, last.getFailure())
+                + "; the copy is incomplete: the same command resumes it");
+      }
+      if (failure instanceof IOException unreadable) {
+        throw ofSource(unreadable);
+      }
+      return report.hasSkipped() ? 1 : 0;
+    }
+  }
+
+  private int check(Path target, CopyReport report) throws IOException {
+    if (!Files.exists(target)) {
+      throw new IOException(
+          FileNameCodec.of(destination)
+              + " does not exist: --check only compares, so copy without it first");
+    }
+    boolean comparesOwners = (processStatus("CapEff", 16, 0) & CAP_CHOWN_BIT) != 0;
+    try (CopySource entries = openSource(target, null)) {
+      CopyChecker.CheckResult result;
+      try {
+        result = new CopyChecker(entries, target, comparesOwners, threads).run(report::checking);
+      } catch (IOException e) {
+        throw ofSource(e);
+      }
+      report.checked(result);
+      return result.differences() == 0 ? 0 : 1;
+    }
+  }
+
+  /** Returns a number from proc_pid_status(5). */
+  private static long processStatus(String field, int radix, long otherwise) throws IOException {
+    return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
+        .filter(line -> line.startsWith(field + ":"))
+        .map(line -> Long.parseUnsignedLong(line.substring(field.length() + 1).strip(), radix))
+        .findFirst()
+        .orElse(otherwise);
+  }
+}

@@ -1,0 +1,148 @@
+package io.curvefs.cli.copy;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.CopyJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/** Prints the progress and the result of a copy or a check. Not thread-safe. */
+final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
+  private final boolean json;
+  private final long begun = System.nanoTime();
+  private final ProgressLine progress = new ProgressLine();
+  private final List<JsonObject> problems = new ArrayList<>();
+  private Map<String, Long> counts = Map.of();
+
+  CopyReport(boolean json) {
+    this.json = json;
+  }
+
+  private long count(String name) {
+    return counts.getOrDefault(name, 0L);
+  }
+
+  private double seconds() {
+    return Math.round((System.nanoTime() - begun) / 1e6) / 1e3;
+  }
+
+  @Override
+  public void progressed(Map<String, Long> latest) {
+    counts = latest;
+    double bytes = (double) count(CopyJob.BYTES_READ);
+    progress.show(
+        "copied %d files, %d unchanged; read %s at %s/s"
+            .formatted(
+                count(CopyJob.FILES),
+                count(CopyJob.UNCHANGED),
+                ByteSize.text(bytes),
+                ByteSize.text(bytes / Math.max(seconds(), 0.001))));
+  }
+
+  @Override
+  public void skipped(TreeProblem problem) {
+    problem(
+        "skipped",
+        FileNameCodec.of(problem.getPath().toByteArray()),
+        TreeJobHandle.reason(problem));
+  }
+
+  private void problem(String kind, String path, String reason) {
+    String name = path.isEmpty() ? "." : path;
+    progress.clear();
+    System.err.println("curvefs: " + kind + ": " + TerminalEscaper.escape(name + ": " + reason));
+    if (json && problems.size() < CopyChecker.LISTED_MAX) {
+      problems.add(new JsonObject().with("path", name).with("reason", reason));
+    }
+  }
+
+  @Override
+  public void interrupted(TreeStatus last) {
+    copied(false);
+    System.err.println("curvefs: interrupted: run the same command again to resume");
+  }
+
+  boolean hasSkipped() {
+    return count(TreeJobContext.SKIPPED) > 0;
+  }
+
+  /**
+   * Prints the result of a copy.
+   *
+   * @param hasReachedEnd whether all entries of the source were processed
+   */
+  void copied(boolean hasReachedEnd) {
+    progress.clear();
+    if (count(CopyJob.OWNERS_LOST) > 0) {
+      System.err.printf(
+          "curvefs: no permission to preserve the owner or group of %d entries%n",
+          count(CopyJob.OWNERS_LOST));
+    }
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("complete", hasReachedEnd && !hasSkipped())
+              .with("files", count(CopyJob.FILES))
+              .with("bytes", count(CopyJob.BYTES))
+              .with("directories", count(CopyJob.DIRECTORIES))
+              .with("links_and_special_files", count(CopyJob.OTHERS))
+              .with("entries_unchanged", count(CopyJob.UNCHANGED))
+              .with("entries_skipped", count(TreeJobContext.SKIPPED))
+              .with("owners_not_preserved", count(CopyJob.OWNERS_LOST))
+              .with("seconds", seconds())
+              .with("skipped", problems));
+      return;
+    }
+    System.out.printf(
+        "copied %d files (%s), %d directories and %d links or special files in %.1f s%s%s%n",
+        count(CopyJob.FILES),
+        ByteSize.text((double) count(CopyJob.BYTES)),
+        count(CopyJob.DIRECTORIES),
+        count(CopyJob.OTHERS),
+        seconds(),
+        count(CopyJob.UNCHANGED) == 0 ? "" : "; " + count(CopyJob.UNCHANGED) + " unchanged",
+        hasSkipped() ? "; " + count(TreeJobContext.SKIPPED) + " skipped" : "");
+  }
+
+  void checking(long entries) {
+    progress.show("checked " + entries + " entries");
+  }
+
+  void checked(CopyChecker.CheckResult result) {
+    result.listed().forEach((path, reason) -> problem("differs", path, reason));
+    progress.clear();
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("entries", result.entries())
+              .with("bytes", result.bytes())
+              .with("entries_different", result.differences())
+              .with("seconds", seconds())
+              .with("different", problems));
+      return;
+    }
+    System.out.printf(
+        "checked %d entries (%s) in %.1f s: %s%n",
+        result.entries(),
+        ByteSize.text((double) result.bytes()),
+        seconds(),
+        result.differences() == 0
+            ? "no differences"
+            : result.differences() + " differ; copy again, with --overwrite if contents differ");
+  }
+
+  @Override
+  public void close() {
+    progress.close();
+  }
+}

@@ -1,0 +1,91 @@
+package io.curvefs.cli.copy;
+
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.proto.CopyEntry;
+import java.io.BufferedOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Streams a source to a copy job, on a thread of its own. If the source fails, the input ends in an
+ * orderly way, so that the job still creates the files that were complete.
+ */
+final class CopySender implements Runnable {
+  private static final int MESSAGE_BYTES = 64 << 10;
+
+  private final CopySource source;
+  private final TreeJobHandle job;
+  private final OutputStream messages;
+  private final CopyStreamWriter out;
+  private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
+  private volatile @Nullable Throwable failure;
+
+  /** Takes ownership of the source. */
+  CopySender(CopySource source, TreeJobHandle job) {
+    this.source = source;
+    this.job = job;
+    this.messages =
+        new BufferedOutputStream(
+            new OutputStream() {
+              @Override
+              public void write(int one) throws IOException {
+                write(new byte[] {(byte) one}, 0, 1);
+              }
+
+              @Override
+              public void write(byte[] data, int offset, int length) throws IOException {
+                job.send(data, offset, length);
+              }
+            },
+            MESSAGE_BYTES);
+    this.out = new CopyStreamWriter(messages);
+  }
+
+  /** Returns why the input ended early, if it did. Final once the job has ended successfully. */
+  @Nullable Throwable failure() {
+    return failure;
+  }
+
+  @Override
+  public void run() {
+    try (source) {
+      for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
+        out.entry(entry);
+        if (CopyStreamWriter.hasData(entry)) {
+          sendData(entry);
+        }
+      }
+    } catch (IOException | RuntimeException | Error e) {
+      failure = e;
+    }
+    try {
+      messages.flush();
+      job.endInput();
+    } catch (IOException e) {
+      if (failure == null) {
+        failure = e;
+      }
+      job.cancel(); // usually it has already ended, and its status says why
+    }
+  }
+
+  private void sendData(CopyEntry entry) throws IOException {
+    try {
+      for (CopySource.Segment next = source.read(buffer);
+          next != null;
+          next = source.read(buffer)) {
+        out.segment(next.offset(), buffer, next.length());
+      }
+    } catch (CopySource.UnreadableFileException e) {
+      out.endData(false);
+      out.entry(entry.toBuilder().setProblem(String.valueOf(e.getMessage())).build());
+      return;
+    } catch (IOException e) {
+      out.endData(false);
+      throw e;
+    }
+    out.endData(true);
+  }
+}

@@ -1,0 +1,121 @@
+package io.curvefs.cli.copy;
+
+import io.curvefs.client.tree.CopyRules;
+import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.proto.CopyEntry;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads a local directory. Small files are read ahead in parallel, because the source may be a slow
+ * disk or a network file system.
+ */
+final class DirectorySource implements CopySource {
+  private static final int SMALL_FILE_BYTES = CopyStreamWriter.SEGMENT_BYTES_MAX;
+  private static final int READ_AHEAD_ENTRIES = 64;
+
+  /** An entry, with its data if it is a small file. */
+  @SuppressWarnings("ArrayRecordComponent") // never compared or shared
+  private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
+
+  private final LocalTreeWalker walker;
+  private final ExecutorService readers;
+  private final Deque<CompletableFuture<Prepared>> ahead = new ArrayDeque<>();
+  private byte @Nullable [] smallFile;
+  private @Nullable LocalFileReader largeFile;
+
+  /**
+   * Opens a directory.
+   *
+   * @param copy an earlier copy: the files that it already has are not read
+   */
+  DirectorySource(Path root, @Nullable Path copy, int threads) throws IOException {
+    this.walker = new LocalTreeWalker(root, copy);
+    this.readers = Executors.newFixedThreadPool(Math.min(threads, READ_AHEAD_ENTRIES));
+  }
+
+  @Override
+  public @Nullable CopyEntry next() throws IOException {
+    closeFile();
+    while (ahead.size() < READ_AHEAD_ENTRIES) {
+      LocalTreeWalker.Found found = walker.next();
+      if (found == null) {
+        break;
+      }
+      ahead.add(CompletableFuture.supplyAsync(() -> prepare(found), readers));
+    }
+    if (ahead.isEmpty()) {
+      return null;
+    }
+    Prepared next = ahead.remove().join();
+    smallFile = next.data();
+    if (smallFile != null || !CopyStreamWriter.hasData(next.entry())) {
+      return next.entry();
+    }
+    try {
+      largeFile = new LocalFileReader(next.path(), next.entry().getInode());
+      return next.entry().toBuilder().setSparse(largeFile.skipHoles()).build();
+    } catch (UnreadableFileException e) {
+      return next.entry().toBuilder().setProblem(LocalInode.reason(e)).build();
+    }
+  }
+
+  private static Prepared prepare(LocalTreeWalker.Found found) {
+    CopyEntry entry = found.entry();
+    if (CopyStreamWriter.hasData(entry) && isUnchanged(found)) {
+      entry = entry.toBuilder().setUnchanged(true).build();
+    }
+    if (!CopyStreamWriter.hasData(entry) || entry.getInode().getLength() > SMALL_FILE_BYTES) {
+      return new Prepared(entry, found.path(), null);
+    }
+    byte[] data = new byte[(int) entry.getInode().getLength()];
+    try (LocalFileReader file = new LocalFileReader(found.path(), entry.getInode())) {
+      file.read(data);
+      file.read(data); // reaches the end, and so detects a change
+      return new Prepared(entry, found.path(), data);
+    } catch (IOException e) {
+      return new Prepared(
+          entry.toBuilder().setProblem(LocalInode.reason(e)).build(), found.path(), null);
+    }
+  }
+
+  private static boolean isUnchanged(LocalTreeWalker.Found found) {
+    try {
+      return found.copy() != null
+          && CopyRules.isUnchanged(found.entry().getInode(), LocalInode.of(found.copy()).inode());
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  @Override
+  public @Nullable Segment read(byte[] buffer) throws IOException {
+    if (smallFile == null) {
+      return largeFile == null ? null : largeFile.read(buffer);
+    }
+    Segment whole = new Segment(0, smallFile.length);
+    System.arraycopy(smallFile, 0, buffer, 0, whole.length());
+    smallFile = null;
+    return whole;
+  }
+
+  private void closeFile() throws IOException {
+    if (largeFile != null) {
+      largeFile.close();
+      largeFile = null;
+    }
+  }
+
+  @Override
+  public void close() throws IOException {
+    readers.shutdownNow();
+    closeFile();
+    walker.close();
+  }
+}

@@ -1,0 +1,103 @@
+package io.curvefs.cli.copy;
+
+import io.curvefs.cli.copy.CopySource.Segment;
+import io.curvefs.cli.copy.CopySource.UnreadableFileException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.proto.Inode;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import org.jspecify.annotations.Nullable;
+
+/** Reads the data of a local file, skips its holes, and detects changes. Not thread-safe. */
+final class LocalFileReader implements AutoCloseable {
+  private static final int SEEK_DATA = 3;
+  private static final int SEEK_HOLE = 4;
+
+  private final Path path;
+  private final Inode inode;
+  private final FileChannel channel;
+
+  /** A second descriptor for lseek(2), which Java lacks; negative if holes are read as zeros. */
+  private int seeker = -1;
+
+  private long position;
+  private long dataEnd;
+
+  /**
+   * Opens a file.
+   *
+   * @param inode the attributes that it must still have once it is read
+   */
+  LocalFileReader(Path path, Inode inode) throws UnreadableFileException {
+    this.path = path;
+    this.inode = inode;
+    this.dataEnd = inode.getLength();
+    try {
+      channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
+    } catch (IOException e) {
+      throw new UnreadableFileException(LocalInode.reason(e));
+    }
+  }
+
+  /** Returns whether the file has holes, which {@link #read} then skips. Call it first. */
+  boolean skipHoles() {
+    seeker =
+        LibC.INSTANCE.open(FileNameCodec.bytes(FileNameCodec.of(path) + "\0"), LibC.O_CLOEXEC, 0);
+    long hole = seeker < 0 ? -1 : LibC.INSTANCE.lseek(seeker, 0, SEEK_HOLE);
+    dataEnd = hole < 0 ? dataEnd : Math.min(hole, dataEnd);
+    return dataEnd < inode.getLength();
+  }
+
+  /** See {@link CopySource#read}. */
+  @Nullable Segment read(byte[] buffer) throws UnreadableFileException {
+    try {
+      if (position == dataEnd && position < inode.getLength()) {
+        seekData();
+      }
+      if (position == inode.getLength()) {
+        Inode now = LocalInode.of(path).inode();
+        requireUnchanged(now.getLength() == position && now.getMtime().equals(inode.getMtime()));
+        return null;
+      }
+      Segment segment = new Segment(position, (int) Math.min(buffer.length, dataEnd - position));
+      ByteBuffer into = ByteBuffer.wrap(buffer, 0, segment.length());
+      while (into.hasRemaining()) {
+        requireUnchanged(channel.read(into, position + into.position()) >= 0);
+      }
+      position += segment.length();
+      return segment;
+    } catch (IOException e) {
+      throw new UnreadableFileException(LocalInode.reason(e));
+    }
+  }
+
+  private void seekData() throws IOException {
+    long data = LibC.INSTANCE.lseek(seeker, position, SEEK_DATA);
+    if (data < 0 && Errno.last() != Errno.ENXIO) {
+      throw new IOException(Errno.text(Errno.last()));
+    }
+    position = data < 0 ? inode.getLength() : Math.min(data, inode.getLength());
+    long hole = LibC.INSTANCE.lseek(seeker, position, SEEK_HOLE);
+    dataEnd = hole <= position ? inode.getLength() : Math.min(hole, inode.getLength());
+  }
+
+  private static void requireUnchanged(boolean isUnchanged) throws IOException {
+    if (!isUnchanged) {
+      throw new IOException("the file changed while it was read");
+    }
+  }
+
+  @Override
+  public void close() throws IOException {
+    if (seeker >= 0) {
+      LibC.INSTANCE.close(seeker);
+    }
+    channel.close();
+  }
+}

@@ -1,0 +1,356 @@
+package io.curvefs.e2e.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.e2e.fixture.TreeCommands;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.EnumMap;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** {@code curvefs copy}. Each test has a destination of its own. */
+@Timeout(300)
+class CopyTest {
+  private static final Duration WAIT_MAX = Duration.ofSeconds(60);
+  private static final String PUTS = "curvefs.s3.requests{verb=PUT}";
+
+  /** All that is to be kept of the tree in the working directory. */
+  private static final String DESCRIBE =
+      """
+      export LC_ALL=C
+      find . -printf '%p %y %m %U %G %n %T@ %l\\n' | sort | cat -v
+      find . -type c -exec stat -c '%n %t %T' {} +
+      find . -type f -print0 | sort -z | xargs -0 cksum | cat -v
+      """;
+
+  private static final Map<Storage, Mount> MOUNTS = new EnumMap<>(Storage.class);
+  private static Cluster cluster;
+  private static Mount mount;
+
+  @TempDir Path local;
+
+  @BeforeAll
+  static void mount() {
+    cluster = SharedCluster.get();
+    // The long timeouts expose any entry that the job fails to invalidate in the kernel.
+    String options = "attr_timeout=600,entry_timeout=600";
+    mount = cluster.mount(SharedCluster.newFileSystem(Storage.BUCKET), options);
+    MOUNTS.put(Storage.BUCKET, mount);
+    MOUNTS.put(
+        Storage.VOLUME,
+        cluster.mount(
+            SharedCluster.newFileSystem(Storage.VOLUME), options + ",negative_timeout=600"));
+  }
+
+  @AfterAll
+  static void unmount() {
+    MOUNTS.values().forEach(Mount::unmount);
+  }
+
+  private static Shell.Result copy(Object... arguments) {
+    Object[] command = new Object[arguments.length + 1];
+    command[0] = "copy";
+    System.arraycopy(arguments, 0, command, 1, arguments.length);
+    return InProcessCommand.curvefs(command);
+  }
+
+  private static JsonNode json(Shell.Result result) {
+    return JsonMapper.shared().readTree(result.out());
+  }
+
+  private static String describe(Path tree) {
+    return Shell.bash(tree, DESCRIBE);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_directory_and_its_archive_are_copied_exactly_and_only_once(Storage storage) {
+    Shell.bash(
+        local,
+        """
+        mkdir -p src/{a/b,empty,$'d\\xe9\\n'}; cd src
+        head -c 5M /dev/urandom > a/big; ln a/big a/b/again; ln a/big big
+        echo odd > $'d\\xe9\\n/gbk\\xd6\\xd0'; touch nothing
+        echo begin > sparse; truncate -s 6M sparse; echo end >> sparse; truncate -s 9M sparse
+        truncate -s 2M hole
+        ln -s $'no/where\\xff' link; chown -h 7:8 link; mkfifo -m 640 pipe; mknod null c 1 3
+        echo run > tool; chown 5:6 tool; chmod 6751 tool; chown 3:4 a; chmod 2555 a; chmod 1777 empty
+        touch -h -d '1999-01-02 03:04:05.123456789' link a tool; touch -d 1960-01-01 pipe
+        chmod 750 .; tar czSf ../src.tgz --format=pax .
+        """);
+    for (String name : new String[] {"src", "src.tgz"}) {
+      Path source = local.resolve(name);
+      Path copy = MOUNTS.get(storage).path("exact/" + name);
+
+      JsonNode first = json(copy(source, copy, "--json").ok());
+      JsonNode second = json(copy(source, copy, "--json").ok());
+
+      assertThat(describe(copy)).isEqualTo(describe(local.resolve("src")));
+      assertThat(Long.parseLong(Shell.bash(copy, "stat -c %b sparse").strip())).isLessThan(1000);
+      assertThat(first.get("files").asInt()).isEqualTo(6);
+      assertThat(first.get("complete").asBoolean()).isTrue();
+      assertThat(second.get("files").asInt()).isZero();
+      assertThat(second.get("entries_unchanged").asInt()).isEqualTo(11);
+      assertThat(copy("--check", source, copy).ok().out()).contains("no differences");
+    }
+  }
+
+  @Test
+  void a_small_file_costs_one_put_and_a_fraction_of_a_request() {
+    Shell.bash(local, "mkdir -p src/d; for i in {1..600}; do echo $i > src/d/$i; done");
+    double puts = mount.counted(PUTS);
+    double requests = mount.counted(Mount.METADATA);
+
+    copy(local.resolve("src"), mount.path("cost")).ok();
+
+    assertThat(mount.counted(PUTS) - puts).isEqualTo(600);
+    assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(100);
+    Mount other = cluster.mount(mount.fileSystem());
+    try {
+      assertThat(describe(other.path("cost"))).isEqualTo(describe(local.resolve("src")));
+    } finally {
+      other.unmount();
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void the_check_finds_each_difference_and_a_rerun_repairs_it(Storage storage) {
+    Shell.bash(
+        local,
+        """
+        mkdir src; cd src; for f in same short mode gone flipped; do echo $f > $f; done
+        ln same linked; ln -s same link; head -c 3M /dev/zero > large
+        """);
+    Path source = local.resolve("src");
+    Path copy = MOUNTS.get(storage).path("repair");
+    copy(source, copy).ok();
+    Shell.bash(
+        copy,
+        """
+        truncate -s 2 short; chmod 600 mode; rm gone linked; cp -p same linked; ln -sf x link
+        echo Flipped > flipped; printf x | dd of=large bs=1 seek=2000000 conv=notrunc status=none
+        for f in flipped large; do touch -r %s/$f $f; done; echo mine > extra
+        """
+            .formatted(source));
+
+    Shell.Result check = copy("--check", source, copy);
+    assertThat(check.exit()).isOne();
+    assertThat(check.err())
+        .contains(
+            "short: the size is 2 instead of 6",
+            "mode: the mode is 600",
+            "gone: missing",
+            "the hard link differs",
+            "link: the target differs",
+            "flipped: the content differs at byte 0",
+            "large: the content differs at byte 2000000");
+    copy(source, copy).ok();
+    assertThat(json(copy("--check", "--json", source, copy)).get("entries_different").asInt())
+        .isEqualTo(2);
+    copy("--overwrite", source, copy).ok();
+    copy("--check", source, copy).ok();
+    assertThat(Shell.bash(copy, "cat extra")).isEqualTo("mine\n");
+  }
+
+  @Test
+  void entries_that_would_leave_the_destination_are_skipped() {
+    Shell.bash(
+        mount.root(),
+        """
+        mkdir -p jail/{dst/dir,out}; cd jail; echo secret > out/s; ln out/s dst/shared
+        ln -s ../out dst/old; ln -s ../out/s dst/final; chmod 700 out
+        """);
+    Shell.bash(
+        local,
+        """
+        echo x > f; ln f h; ln -s ../out l; mkdir d
+        add() { tar rPf a.tar --transform="s,^$1\\$,$2," $1; }
+        add f ../out/dots; add f %s/out/absolute; add l new; add f new/f; add f old/f; add d old
+        add f final; add f dir; add f good
+        for target in ../out/s old/s shared; do
+          tar cPf h.tar --transform="s,^f\\$,$target,RS" f h; tar --delete -Pf h.tar f; tar Af a.tar h.tar
+        done
+        """
+            .formatted(mount.path("jail")));
+    String outside = describe(mount.path("jail/out"));
+
+    Shell.Result result = copy(local.resolve("a.tar"), mount.path("jail/dst"));
+
+    assertThat(result.exit()).isOne();
+    assertThat(result.out()).contains("copied 2 files", "9 skipped");
+    assertThat(result.err())
+        .contains(
+            "dots: a path with '..'",
+            "absolute: an absolute path",
+            "new/f: 'new' in the destination is a symbolic link",
+            "old/f: 'old' in the destination is a symbolic link",
+            "dir: the destination has a directory",
+            "h: the target of the hard link is not a copied file");
+    assertThat(describe(mount.path("jail/out"))).isEqualTo(outside);
+    assertThat(Shell.bash(mount.path("jail/dst"), "cat good final; ls | xargs"))
+        .isEqualTo("x\nx\ndir final good new old shared\n");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void the_last_version_of_a_file_in_an_archive_wins(Storage storage) {
+    Shell.bash(
+        local, "mkdir d; for v in 1 2 3; do echo $v > d/f; tar rf a.tar --mtime=@1000 d/f; done");
+    Path copy = MOUNTS.get(storage).path("versions");
+
+    for (int run = 0; run < 2; run++) {
+      copy(local.resolve("a.tar"), copy).ok();
+      assertThat(Shell.bash(copy, "cat d/f")).isEqualTo("3\n");
+    }
+    copy("--check", local.resolve("a.tar"), copy).ok();
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_truncated_archive_leaves_only_complete_files_and_is_resumed(Storage storage) {
+    Shell.bash(
+        local,
+        "echo a > a; head -c 6M /dev/urandom > b; tar cf all.tar a b; head -c 5M all.tar > cut.tar");
+    Path copy = MOUNTS.get(storage).path("truncated");
+
+    Shell.Result cut = copy(local.resolve("cut.tar"), copy, "--json");
+
+    assertThat(cut.exit()).isOne();
+    assertThat(cut.err()).contains("cut.tar: the archive is truncated");
+    assertThat(json(cut).get("complete").asBoolean()).isFalse();
+    assertThat(Shell.bash(copy, "ls -A")).isEqualTo("a\n");
+    assertThat(copy(local.resolve("all.tar"), copy).ok().out())
+        .contains("copied 1 files", "1 unchanged");
+    copy("--check", local.resolve("all.tar"), copy).ok();
+  }
+
+  @Test
+  void a_killed_command_leaves_no_part_of_a_large_file() throws Exception {
+    Shell.bash(local, "echo a > a; truncate -s 65M b; echo end >> b; tar cf all.tar a b");
+    Path copy = Files.createDirectory(mount.path("killed"));
+    Process process =
+        new ProcessBuilder(Checkout.CURVEFS.toString(), "copy", "-", copy.toString())
+            .redirectError(ProcessBuilder.Redirect.INHERIT)
+            .start();
+    try (OutputStream in = process.getOutputStream()) {
+      in.write(Files.readAllBytes(local.resolve("all.tar")), 0, 3 << 20);
+      in.flush();
+      awaitNames(copy, "\\.curvefs-copy\\.\\S+ a");
+      process.toHandle().destroyForcibly();
+      process.waitFor();
+    }
+    String temporary = Shell.bash(copy, "ls -A | grep curvefs-copy || true").strip();
+    awaitNames(copy, "a");
+    if (!temporary.isEmpty()) {
+      Files.writeString(copy.resolve(temporary), "what a killed mount leaves");
+    }
+
+    copy(local.resolve("all.tar"), copy).ok();
+
+    assertThat(Shell.bash(copy, "cmp b " + local + "/b; ls -A | xargs")).isEqualTo("a b\n");
+  }
+
+  private static void awaitNames(Path directory, String pattern) {
+    Await.until(
+        "the names " + pattern,
+        WAIT_MAX,
+        () -> Shell.bash(directory, "LC_ALL=C ls -A | xargs").strip().matches(pattern));
+  }
+
+  @Test
+  void an_unprivileged_user_gets_only_what_the_kernel_would_allow() {
+    Shell.bash(
+        local,
+        """
+        mkdir -p src/{fixed,locked,sticky}; cd src; echo > secret; echo run > tool; echo > fixed/f
+        echo > locked/f; echo new > sticky/theirs; mknod null c 1 3; chmod 1777 sticky
+        chown 5:6 secret tool; chmod 600 secret; chmod 6755 tool; chmod 555 fixed
+        """);
+    Shell.bash(
+        mount.root(),
+        """
+        mkdir -p rights/{locked,sticky}; cd rights; echo theirs > sticky/theirs; chmod 1777 sticky
+        chown -R 5:6 locked sticky
+        """);
+
+    Shell.Result result =
+        Shell.run(
+            "setpriv",
+            "--bounding-set=-all",
+            "--inh-caps=-all",
+            Checkout.CURVEFS,
+            "copy",
+            local.resolve("src"),
+            mount.path("rights"));
+
+    assertThat(result.exit()).isOne();
+    assertThat(result.err())
+        .contains(
+            "secret: permission denied",
+            "locked/f: permission denied",
+            "sticky/theirs: permission denied",
+            "null: only root");
+    assertThat(result.out()).contains("copied 2 files", "4 skipped");
+    assertThat(
+            Shell.bash(
+                mount.path("rights"), "stat -c '%n %a %u' tool fixed locked; cat sticky/theirs"))
+        .isEqualTo("tool 755 0\nfixed 555 0\nlocked 755 5\ntheirs\n");
+  }
+
+  @Test
+  void a_full_quota_ends_the_copy_and_its_uploads_are_deleted() throws IOException {
+    Shell.bash(local, "mkdir src; head -c 1234567 /dev/urandom > src/f");
+    Files.createDirectory(mount.path("quota"));
+    TreeCommands.quota("set", mount, "/quota", "--bytes", "1M").ok();
+    mount.dropCaches();
+    double puts = mount.counted(PUTS);
+
+    Shell.Result result = copy(local.resolve("src"), mount.path("quota"));
+
+    assertThat(result.exit()).isOne();
+    assertThat(result.err()).containsIgnoringCase("quota exceeded").contains("incomplete");
+    assertThat(mount.path("quota")).isEmptyDirectory();
+    assertThat(mount.counted(PUTS) - puts).isOne();
+    Await.until(
+        "the deletion of the upload",
+        WAIT_MAX,
+        () -> cluster.objects().stream().noneMatch(key -> key.toString().endsWith("1234567")));
+  }
+
+  @Test
+  void what_cannot_be_copied_is_rejected_before_anything_is_created() {
+    Shell.bash(local, "mkdir src; seq 1000 > text");
+    Shell.bash(mount.root(), "mkdir no; touch no/file");
+    Path source = local.resolve("src");
+    Path copy = mount.path("no/copy");
+
+    assertThat(copy(local.resolve("text"), copy).oneLineError()).contains("not a tar archive");
+    assertThat(copy(local.resolve("none"), copy).oneLineError()).contains("does not exist");
+    assertThat(copy(source, local.resolve("x")).oneLineError()).contains("not in a CurveFS mount");
+    assertThat(copy(source, mount.path("no/file")).oneLineError()).contains("not a directory");
+    assertThat(copy(mount.path("no"), copy).oneLineError()).contains("is inside");
+    assertThat(copy("--check", source, copy).oneLineError()).contains("copy without it first");
+    assertThat(Shell.bash(mount.path("no"), "ls -A")).isEqualTo("file\n");
+  }
+}

@@ -1,0 +1,71 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A directory that a copy is filling. Methods are thread-safe; the mutable fields belong to the
+ * job's own thread.
+ */
+final class CopyDirectory {
+  /** How long a change of the directory's permissions may go unnoticed. */
+  private static final long ATTRIBUTES_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
+  final InodeId id;
+
+  /** Whether the copy has just created it. */
+  final boolean isNew;
+
+  /** The names that are being created. Each future completes normally, even if that fails. */
+  final Map<ByteString, CompletableFuture<Void>> inFlight = new ConcurrentHashMap<>();
+
+  /** The times to set once it is filled, if any. */
+  @Nullable Inode times;
+
+  boolean isModified;
+
+  private final ByteString path;
+  private final NamespaceClient namespace;
+  private volatile Attributes attributes;
+  private volatile long fetchedAt = System.nanoTime();
+
+  CopyDirectory(NamespaceClient namespace, ByteString path, Attributes attributes, boolean isNew) {
+    this.namespace = namespace;
+    this.id = attributes.id();
+    this.path = path;
+    this.attributes = attributes;
+    this.isNew = isNew;
+  }
+
+  /** The path below the destination. */
+  ByteString path() {
+    return path;
+  }
+
+  ByteString pathOf(ByteString name) {
+    return path.isEmpty() ? name : path.concat(SLASH).concat(name);
+  }
+
+  Attributes attributes() throws StatusException {
+    if (System.nanoTime() - fetchedAt > ATTRIBUTES_NANOS) {
+      refresh();
+    }
+    return attributes;
+  }
+
+  void refresh() throws StatusException {
+    attributes = namespace.attributes(id);
+    fetchedAt = System.nanoTime();
+  }
+}

@@ -1,0 +1,197 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Copies a file through the mount's ordinary write path: large and sparse files, and all files on
+ * volumes. The file is written under a temporary name and renamed when it is durable. That name
+ * follows from the final one, so the next run removes what a killed mount left. Used by the job's
+ * own thread; workers wait for the commits.
+ */
+final class CopyFileWriter {
+  private static final Logger log = LoggerFactory.getLogger(CopyFileWriter.class);
+
+  private static final String TEMPORARY_PREFIX = ".curvefs-copy.";
+  private static final int OWNER_ONLY = 0600;
+
+  private final CopyContext copy;
+  private final Vfs vfs;
+  private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
+
+  CopyFileWriter(CopyContext copy) {
+    this.copy = copy;
+    this.vfs = copy.vfs;
+  }
+
+  /**
+   * Reads the current entry's data. The file may be completed after this returns.
+   *
+   * @param replaces whether the name exists, and the caller may replace it
+   */
+  void write(
+      CopyDirectory parent, ByteString name, Inode inode, boolean replaces, CopyStreamReader data)
+      throws IOException {
+    TemporaryFile file = new TemporaryFile(parent, name, inode, replaces);
+    if (inode.getLength() <= buffer.length && !data.isSparse()) {
+      byte[] whole = new byte[(int) inode.getLength()];
+      data.readNBytes(whole, 0, whole.length);
+      complete(
+          file,
+          () -> {
+            file.create();
+            file.write(0, ByteBuffer.wrap(whole));
+          });
+      return;
+    }
+    try {
+      file.create();
+      for (int count = data.read(buffer); count >= 0; count = data.read(buffer)) {
+        file.write(data.position() - count, ByteBuffer.wrap(buffer, 0, count));
+      }
+    } catch (IOException | RuntimeException e) {
+      file.close();
+      throw e;
+    }
+    complete(file, () -> {});
+  }
+
+  private void complete(TemporaryFile file, TaskGroup.Task first) throws IOException {
+    CompletableFuture<Void> ended = new CompletableFuture<>();
+    file.parent.inFlight.put(file.name, ended);
+    copy.start(
+        () -> {
+          try {
+            first.run();
+            file.publish();
+          } catch (StatusException e) {
+            copy.skipOrFail(file.parent.pathOf(file.name), e);
+          }
+        },
+        () -> {
+          try {
+            file.close();
+          } finally {
+            file.parent.inFlight.remove(file.name);
+            ended.complete(null);
+          }
+        });
+  }
+
+  private final class TemporaryFile {
+    final CopyDirectory parent;
+    final ByteString name;
+
+    private final ByteString temporary;
+    private final Inode inode;
+    private final boolean replaces;
+
+    /** Null until the file is created. */
+    private @Nullable InodeId id;
+
+    private long handle;
+    private long end;
+    private boolean isPublished;
+
+    TemporaryFile(CopyDirectory parent, ByteString name, Inode inode, boolean replaces) {
+      this.parent = parent;
+      this.name = name;
+      this.inode = inode;
+      this.replaces = replaces;
+      this.temporary =
+          ByteString.copyFromUtf8(TEMPORARY_PREFIX + UUID.nameUUIDFromBytes(name.toByteArray()));
+    }
+
+    void create() throws IOException {
+      CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
+      try {
+        handle = vfs.createOpen(owner, parent.id, temporary, OWNER_ONLY).handle();
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.EEXIST) {
+          throw e;
+        }
+        Attributes stale = vfs.attributes(copy.namespace.fetchChild(parent.id, temporary));
+        copy.unlink(parent, temporary, stale);
+        handle = vfs.createOpen(owner, parent.id, temporary, OWNER_ONLY).handle();
+      }
+      id = vfs.inodeOf(handle);
+    }
+
+    void write(long offset, ByteBuffer data) throws IOException {
+      end = offset + data.remaining();
+      vfs.writeFully(handle, offset, data);
+    }
+
+    void publish() throws IOException {
+      InodeId file = vfs.inodeOf(handle);
+      if (end < inode.getLength()) {
+        vfs.setAttributes(
+            SetAttributes.newBuilder().setInode(file.value()).setLength(inode.getLength()));
+      }
+      vfs.setAttributes(
+          CopyContext.permissions(file, inode)
+              .setAtime(inode.getAtime())
+              .setMtime(inode.getMtime()));
+      vfs.flushOnClose(handle);
+      vfs.trees().drain(file);
+      if (!hasTemporaryName()) {
+        throw new StatusException(ErrorCode.EBUSY, "another process is copying the same file");
+      }
+      if (replaces) {
+        vfs.renames().rename(parent.id, temporary, parent.id, name);
+        vfs.trees().invalidateKernelEntry(parent.id, name);
+      } else {
+        vfs.renames().renameNoReplace(parent.id, temporary, parent.id, name);
+      }
+      isPublished = true;
+      copy.created(file, inode);
+    }
+
+    private boolean hasTemporaryName() throws StatusException {
+      try {
+        return copy.namespace.fetchChild(parent.id, temporary).equals(id);
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.ENOENT) {
+          throw e;
+        }
+        return false;
+      }
+    }
+
+    /** Closes the file, and removes it unless it is published. */
+    void close() {
+      InodeId file = id;
+      if (file == null) {
+        return;
+      }
+      try {
+        try {
+          if (!isPublished && hasTemporaryName()) {
+            vfs.unlink(parent.id, temporary);
+          }
+        } finally {
+          vfs.release(handle);
+        }
+      } catch (IOException e) {
+        log.warn("inode {}: cannot close a file of a copy: {}", file, e.getMessage());
+      }
+      vfs.trees().invalidateKernelAttributes(file);
+      copy.added(parent, List.of(name));
+    }
+  }
+}

@@ -1,0 +1,88 @@
+package io.curvefs.client.tree;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.ChunkLayout;
+import java.util.List;
+
+/** The rules of {@code curvefs copy} that both the command and the mount apply. */
+public final class CopyRules {
+  /** PATH_MAX of Linux, without its NUL. */
+  public static final int PATH_BYTES_MAX = 4095;
+
+  private static final int NAME_BYTES_MAX = 255;
+  private static final ByteString DOT = ByteString.copyFromUtf8(".");
+  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
+
+  private CopyRules() {}
+
+  /**
+   * Splits the path of an entry into names. The destination itself has none.
+   *
+   * @throws StatusException if the path could leave the destination, or is not valid on Linux
+   */
+  public static List<ByteString> names(ByteString path) throws StatusException {
+    if (!path.isEmpty() && path.byteAt(0) == '/') {
+      throw new StatusException(ErrorCode.EINVAL, "an absolute path would leave the destination");
+    }
+    List<ByteString> names =
+        FileNameCodec.names(path).stream().filter(name -> !name.equals(DOT)).toList();
+    if (names.contains(DOT_DOT)) {
+      throw new StatusException(ErrorCode.EINVAL, "a path with '..' could leave the destination");
+    }
+    requireValidPath(path);
+    for (ByteString name : names) {
+      if (name.size() > NAME_BYTES_MAX) {
+        throw new StatusException(ErrorCode.ENAMETOOLONG);
+      }
+    }
+    return names;
+  }
+
+  private static void requireValidPath(ByteString path) throws StatusException {
+    if (path.size() > PATH_BYTES_MAX) {
+      throw new StatusException(ErrorCode.ENAMETOOLONG);
+    }
+    for (int at = 0; at < path.size(); at++) {
+      if (path.byteAt(at) == 0) {
+        throw new StatusException(ErrorCode.EINVAL, "the path contains a NUL byte");
+      }
+    }
+  }
+
+  /** Rejects an inode that would fail its whole batch. */
+  static void requireValid(Inode inode) throws StatusException {
+    if (inode.getType() == FileType.SYMLINK) {
+      if (inode.getSymlinkTarget().isEmpty()) {
+        throw new StatusException(ErrorCode.EINVAL, "the symbolic link has no target");
+      }
+      requireValidPath(inode.getSymlinkTarget());
+    }
+    if (inode.getLength() < 0 || inode.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EFBIG);
+    }
+  }
+
+  /**
+   * Whether an existing inode can stay in place of a source's, at most with another mode and owner.
+   * An inode with several links is never changed, because one may be outside the destination.
+   */
+  public static boolean isUnchanged(Inode source, Inode existing) {
+    return source.getType() == existing.getType()
+        && source.getLength() == existing.getLength()
+        && source.getMtime().equals(existing.getMtime())
+        && source.getRdev() == existing.getRdev()
+        && source.getSymlinkTarget().equals(existing.getSymlinkTarget())
+        && (existing.getNlink() == 1 || hasSamePermissions(source, existing));
+  }
+
+  static boolean hasSamePermissions(Inode one, Inode other) {
+    return one.getMode() == other.getMode()
+        && one.getUid() == other.getUid()
+        && one.getGid() == other.getGid();
+  }
+}
