@@ -105,13 +105,15 @@ final class ArchiveDecompressor extends InputStream {
   }
 
   /** The checksum follows the data that it covers, so corruption is detected late. */
-  private IOException explained(IOException failure) {
+  private static IOException explained(IOException failure) {
     return new IOException(
-        "the compressed data is %s: copy an intact archive with --overwrite, because damaged files may have been copied"
-            .formatted(
-                failure instanceof EOFException || failure.getMessage() == null
-                    ? "truncated or corrupt"
-                    : "truncated or corrupt (" + failure.getMessage() + ")"),
+        failure instanceof EOFException
+            ? "the compressed data is truncated: copy the complete archive to resume, then verify"
+                + " with --check"
+            : "the compressed data is corrupt ("
+                + failure.getMessage()
+                + "): copy an intact archive with --overwrite, because damaged files may have"
+                + " been copied",
         failure);
   }
 

@@ -2,9 +2,12 @@ package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.CopyRules;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileSystemException;
@@ -43,13 +46,24 @@ record LocalInode(Object key, Inode inode) {
     if (inode.getType() == FileType.REGULAR) {
       inode.setLength((Long) field(all, "size"));
     } else if (inode.getType() == FileType.SYMLINK) {
-      ByteString target = ByteString.copyFrom(FileNameCodec.bytes(Files.readSymbolicLink(path)));
+      ByteString target = readLink(path);
       inode.setSymlinkTarget(target).setLength(target.size());
     } else if (inode.getType() == FileType.CHARACTER_DEVICE
         || inode.getType() == FileType.BLOCK_DEVICE) {
       inode.setRdev(((Long) field(all, "rdev")).intValue());
     }
     return new LocalInode(field(all, "fileKey"), inode.build());
+  }
+
+  /** A {@link Path} would lose repeated and trailing slashes. */
+  private static ByteString readLink(Path path) throws IOException {
+    byte[] target = new byte[CopyRules.PATH_BYTES_MAX + 1];
+    byte[] name = FileNameCodec.bytes(FileNameCodec.of(path) + "\0");
+    long length = LibC.INSTANCE.readlink(name, target, target.length);
+    if (length < 0) {
+      throw new IOException(Errno.text(Errno.last()));
+    }
+    return ByteString.copyFrom(target, 0, (int) length);
   }
 
   /** Returns the cause of a failed file operation, without the path. */

@@ -10,6 +10,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.io.InputStream;
+import java.time.DateTimeException;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Iterator;
@@ -109,7 +110,7 @@ final class TarSource implements CopySource {
           }
         }
         isExtended = header.getLinkFlag() != 'g' && header.getLinkFlag() != 'V';
-      } catch (IllegalArgumentException | ArithmeticException e) {
+      } catch (IllegalArgumentException | ArithmeticException | DateTimeException e) {
         throw corrupt(start, String.valueOf(e.getMessage()));
       }
     }

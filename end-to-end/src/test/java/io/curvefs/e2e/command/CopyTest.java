@@ -93,7 +93,7 @@ class CopyTest {
         echo odd > $'d\\xe9\\n/gbk\\xd6\\xd0'; touch nothing
         echo begin > sparse; truncate -s 6M sparse; echo end >> sparse; truncate -s 9M sparse
         truncate -s 2M hole
-        ln -s $'no/where\\xff' link; chown -h 7:8 link; mkfifo -m 640 pipe; mknod null c 1 3
+        ln -s $'/no//where\\xff/' link; chown -h 7:8 link; mkfifo -m 640 pipe; mknod null c 1 3
         echo run > tool; chown 5:6 tool; chmod 6751 tool; chown 3:4 a; chmod 2555 a; chmod 1777 empty
         touch -h -d '1999-01-02 03:04:05.123456789' link a tool; touch -d 1960-01-01 pipe
         chmod 750 .; tar czSf ../src.tgz --format=pax .
@@ -117,7 +117,8 @@ class CopyTest {
 
   @Test
   void a_small_file_costs_one_put_and_a_fraction_of_a_request() {
-    Shell.bash(local, "mkdir -p src/d; for i in {1..600}; do echo $i > src/d/$i; done");
+    Shell.bash(
+        local, "mkdir -p src/d; for i in {1..300}; do echo $i > src/$i; echo > src/d/$i; done");
     double puts = mount.counted(PUTS);
     double requests = mount.counted(Mount.METADATA);
 
@@ -243,6 +244,20 @@ class CopyTest {
     assertThat(copy(local.resolve("all.tar"), copy).ok().out())
         .contains("copied 1 files", "1 unchanged");
     copy("--check", local.resolve("all.tar"), copy).ok();
+  }
+
+  @Test
+  void new_entries_inherit_the_default_acl_as_with_tar() {
+    Shell.bash(
+        local, "mkdir d; echo > d/f; truncate -s 2M d/sparse; chmod 640 d/*; tar cSf a.tar d");
+    Shell.bash(mount.root(), "mkdir -p acl/{ours,tar}; setfacl -d -m u:77:rwx acl/*");
+    Shell.bash(mount.path("acl/tar"), "tar xpf " + local.resolve("a.tar"));
+
+    copy(local.resolve("a.tar"), mount.path("acl/ours")).ok();
+
+    assertThat(Shell.bash(mount.path("acl/ours"), "getfacl d d/*"))
+        .contains("user:77:rwx")
+        .isEqualTo(Shell.bash(mount.path("acl/tar"), "getfacl d d/*"));
   }
 
   @Test

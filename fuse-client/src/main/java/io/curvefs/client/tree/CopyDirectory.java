@@ -13,8 +13,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory that a copy is filling. Methods are thread-safe; the mutable fields belong to the
- * job's own thread.
+ * A directory that a copy is filling. The mutable fields and {@link #wasEmpty} belong to the job's
+ * own thread; the rest is thread-safe.
  */
 final class CopyDirectory {
   /** How long a change of the directory's permissions may go unnoticed. */
@@ -35,6 +35,7 @@ final class CopyDirectory {
 
   boolean isModified;
 
+  private @Nullable Boolean wasEmpty;
   private final ByteString path;
   private final NamespaceClient namespace;
   private volatile Attributes attributes;
@@ -46,6 +47,14 @@ final class CopyDirectory {
     this.path = path;
     this.attributes = attributes;
     this.isNew = isNew;
+  }
+
+  /** Whether it had no entries at the first call, so that names need not be looked up. */
+  boolean wasEmpty() throws StatusException {
+    if (wasEmpty == null) {
+      wasEmpty = isNew || namespace.batches().list(id, ByteString.EMPTY, 1).getEntriesCount() == 0;
+    }
+    return wasEmpty;
   }
 
   /** The path below the destination. */

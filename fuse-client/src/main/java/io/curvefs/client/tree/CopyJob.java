@@ -122,8 +122,9 @@ public final class CopyJob implements TreeJob {
       boolean hasData = CopyStreamWriter.hasData(entry);
       boolean isLarge = entry.getInode().getLength() > ChunkLayout.CHUNK_BYTES;
       boolean isBatched = !hasData || (uploader != null && !entry.getSparse() && !isLarge);
-      // In a new directory, only a repeated entry finds its name taken, and its batch handles that.
-      Attributes existing = parent.isNew && isBatched ? null : copy.find(parent, name);
+      // In an empty directory, only a repeated entry finds its name taken, and its batch handles
+      // that.
+      Attributes existing = isBatched && parent.wasEmpty() ? null : copy.find(parent, name);
       if (existing != null && keep(parent, entry, existing)) {
         return;
       }

@@ -15,6 +15,7 @@ public final class CopyRules {
   public static final int PATH_BYTES_MAX = 4095;
 
   private static final int NAME_BYTES_MAX = 255;
+  private static final long NANOS_MAX = 999_999_999;
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
 
@@ -54,8 +55,15 @@ public final class CopyRules {
     }
   }
 
-  /** Rejects an inode that would fail its whole batch. */
+  /** Rejects an inode that no system call could create, or that would fail its whole batch. */
   static void requireValid(Inode inode) throws StatusException {
+    int targetBytes = inode.getSymlinkTarget().size();
+    if ((inode.getType() != FileType.SYMLINK && targetBytes > 0)
+        || (inode.getType() != FileType.REGULAR && inode.getLength() != targetBytes)
+        || Integer.toUnsignedLong(inode.getAtime().getNanos()) > NANOS_MAX
+        || Integer.toUnsignedLong(inode.getMtime().getNanos()) > NANOS_MAX) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
     if (inode.getType() == FileType.SYMLINK) {
       if (inode.getSymlinkTarget().isEmpty()) {
         throw new StatusException(ErrorCode.EINVAL, "the symbolic link has no target");

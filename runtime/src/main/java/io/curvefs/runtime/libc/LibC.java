@@ -56,6 +56,8 @@ public interface LibC {
 
   int close(int descriptor);
 
+  long readlink(@In byte[] path, @Out byte[] target, long size);
+
   long pread(int descriptor, long buffer, long count, long offset);
 
   long pread(int descriptor, @Out byte[] buffer, long count, long offset);
