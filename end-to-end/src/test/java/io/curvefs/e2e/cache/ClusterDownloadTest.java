@@ -22,8 +22,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
 
-/** Eight mounts load one cold checkpoint at the same moment, from a store with 30 ms latency. */
-@Tag("extended")
+/**
+ * Eight mounts load one cold checkpoint at the same moment, from a store with 30 ms latency. They
+ * need the machine to themselves: a starved mount loses its leases, and others download its blocks.
+ */
+@Tag("long")
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class ClusterDownloadTest {
