@@ -157,6 +157,24 @@ class ReplacedPathTest {
   }
 
   @Test
+  void a_cached_name_is_validated_even_if_the_names_below_it_are_not_cached() {
+    Mount fresh = SharedCluster.get().mount(fileSystem, "cache_size=0", "entry_timeout=8");
+    String script =
+        """
+        mkdir -p mixed/top/{latest,next}/sub mixed/other; cd mixed; r=%s/mixed
+        echo new > top/next/sub/model; echo 1 > other/file; cat $r/other/file
+        sleep 4 # 'top' can be leased again
+        echo 2 > other/tmp; mv other/tmp other/file; cat $r/other/file # starts a retry period
+        echo old > top/latest/sub/model; cat $r/top/latest/sub/model
+        mv top/latest top/previous; mv top/next top/latest; cat $r/top/latest/sub/model
+        """;
+
+    assertThat(Shell.bash(writer.root(), script.formatted(fresh.root())))
+        .isEqualTo("1\n2\nold\nnew\n");
+    fresh.unmount();
+  }
+
+  @Test
   void a_renamed_or_removed_file_still_opens_by_the_ways_that_lead_to_it() {
     Shell.bash(writer.root(), "mkdir work; echo kept > work/file; echo held > removed");
     assertThat(

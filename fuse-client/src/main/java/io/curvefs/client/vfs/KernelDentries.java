@@ -25,6 +25,9 @@ final class KernelDentries {
   /** How long after a path walk its open request may still arrive. */
   static final Duration GRACE = Duration.ofSeconds(1);
 
+  /** The {@link Dentry#childVersion} of an entry that the kernel does not cache. */
+  private static final long UNCACHED = -1;
+
   private final long timeoutNanos;
   private final int sizeMax;
   private final LongSupplier nanoTime;
@@ -103,12 +106,25 @@ final class KernelDentries {
   }
 
   /** Records an entry before it is sent to the kernel. */
-  synchronized void add(DentryKey name, InodeId child, long childVersion) {
+  void add(DentryKey name, InodeId child, long childVersion) {
+    add(name, child, childVersion, timeoutNanos);
+  }
+
+  /**
+   * Records an entry that the kernel uses for one path walk only. It needs no validation, but it
+   * connects its inode to the cached entries above it.
+   */
+  void addUncached(DentryKey name, InodeId child) {
+    add(name, child, UNCACHED, 0);
+  }
+
+  private synchronized void add(
+      DentryKey name, InodeId child, long childVersion, long cachedNanos) {
     long now = nanoTime.getAsLong();
     while (!byAge.isEmpty() && (byAge.size() >= sizeMax || nanosLeft(byAge.getFirst(), now) <= 0)) {
       unlink(byAge.removeFirst());
     }
-    Dentry dentry = new Dentry(name, child, childVersion, now + timeoutNanos);
+    Dentry dentry = new Dentry(name, child, childVersion, now + cachedNanos);
     dentry.next = byChild.get(child);
     byChild.put(child, dentry);
     byAge.add(dentry);
@@ -172,7 +188,7 @@ final class KernelDentries {
     return dentry.expires + GRACE.toNanos() - now;
   }
 
-  /** The entries of an inode, of their directories, and so on up to the root. */
+  /** The cached entries of an inode, of their directories, and so on up to the root. */
   List<Dentry> leadingTo(InodeId inode) {
     long now = nanoTime.getAsLong();
     List<Dentry> found = new ArrayList<>();
@@ -184,6 +200,7 @@ final class KernelDentries {
         collect(parent, now, found);
       }
     }
+    found.removeIf(dentry -> dentry.childVersion == UNCACHED);
     return found;
   }
 

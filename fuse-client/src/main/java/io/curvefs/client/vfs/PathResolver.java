@@ -146,15 +146,17 @@ public final class PathResolver {
 
   /** Whether the kernel may cache an entry that it is about to get. If so, the entry is tracked. */
   public boolean mayCache(InodeId parent, ByteString name, Attributes child) {
-    if (isRetryPeriod() && !namespace.isLeased(parent, name)) {
-      return false;
-    }
+    boolean cached = !isRetryPeriod() || namespace.isLeased(parent, name);
     KernelDentryAccess tracked = kernel;
     if (tracked != null && (child.isRegular() || namespace.options().validatesWholePaths())) {
-      long version = namespace.versionWithName(parent, name, child);
-      tracked.dentries.add(new DentryKey(parent, name), child.id(), version);
+      DentryKey key = new DentryKey(parent, name);
+      if (cached) {
+        tracked.dentries.add(key, child.id(), namespace.versionWithName(parent, name, child));
+      } else {
+        tracked.dentries.addUncached(key, child.id());
+      }
     }
-    return true;
+    return cached;
   }
 
   /** This mount has removed a name. */

@@ -133,7 +133,7 @@ public final class DataGroup {
   public CompletableFuture<Outcome> decide(
       LeaderState leader, Timestamp time, Mutation.Builder mutation) {
     LeaseTable.InodeChange change =
-        begin(leader, mutation.getFileSystem(), ChangedInodes.of(mutation.getEffectsList()), null);
+        beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
     return proposeWithRecallTimeout(
             change,
             () ->
@@ -232,6 +232,15 @@ public final class DataGroup {
                     outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
   }
 
+  private static LeaseTable.InodeChange beginTransactionPart(
+      LeaderState leader, int fileSystem, List<Effect> effects) {
+    LeaseTable.InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+    if (ChangedInodes.onlyInsert(effects)) {
+      change.markOnlyInserts();
+    }
+    return change;
+  }
+
   private static LeaseTable.InodeChange begin(
       LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
     LeaseTable.InodeChange change = leader.leases().begin(fileSystem, inodes, session);
@@ -249,7 +258,7 @@ public final class DataGroup {
   public CompletableFuture<Outcome> propose(
       LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
     LeaseTable.InodeChange change =
-        begin(leader, prepare.getFileSystem(), ChangedInodes.of(prepare.getEffectsList()), null);
+        beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList());
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(

@@ -368,6 +368,7 @@ public final class LeaseTable {
   /** An in-progress change of inodes. They are not leased to other sessions until it ends. */
   public final class InodeChange {
     private final int changer;
+    private volatile boolean onlyInserts;
     private final long began = nanoTime.getAsLong();
     private final List<FileKey> files;
     private final CompletableFuture<@Nullable Void> recalled;
@@ -405,13 +406,19 @@ public final class LeaseTable {
       end(0);
     }
 
+    /** Declares that this part of a transaction makes no cached name stale. */
+    public void markOnlyInserts() {
+      onlyInserts = true;
+    }
+
     /**
-     * Ends the part of a transaction. After a commit, its inodes can be leased again at once: the
-     * session that has made a directory is about to fill it. After an abort they stay unleased for
-     * a while, so that the retry need not wait for recalls.
+     * Ends the part of a transaction. After a committed mkdir, its inodes can be leased again at
+     * once, because the session is about to fill the directory. Otherwise they stay unleased for a
+     * while: the retry of an aborted transaction must not wait for recalls, and the retry of an
+     * open that found a stale name must not get a cached name that goes stale again.
      */
     public void endTransaction(boolean committed) {
-      if (!committed) {
+      if (!committed || !onlyInserts) {
         end();
         return;
       }

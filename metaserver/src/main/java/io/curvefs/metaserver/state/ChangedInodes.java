@@ -42,6 +42,11 @@ public final class ChangedInodes {
     return changed;
   }
 
+  /** Returns whether the effects only add inodes and directory entries, as those of a mkdir do. */
+  public static boolean onlyInsert(List<Effect> effects) {
+    return effects.stream().allMatch(effect -> effect.hasInsertDentry() || effect.hasInsertInode());
+  }
+
   private static Stream<Long> numbers(Effect effect) {
     return switch (effect.getKindCase()) {
       case INSERT_DENTRY -> Stream.of(effect.getInsertDentry().getParent());

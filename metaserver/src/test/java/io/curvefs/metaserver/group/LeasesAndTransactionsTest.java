@@ -3,6 +3,7 @@ package io.curvefs.metaserver.group;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -11,7 +12,9 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
@@ -63,13 +66,17 @@ class LeasesAndTransactionsTest {
   }
 
   private CompletableFuture<Outcome> prepare() {
+    return prepare(CHANGE);
+  }
+
+  private CompletableFuture<Outcome> prepare(Effect effect) {
     return group.propose(
         local.leadership(),
         WallClock.SYSTEM.now(),
         PrepareTransaction.newBuilder()
             .setId(ID)
             .setFileSystem(LocalGroup.FILE_SYSTEM)
-            .addEffects(CHANGE));
+            .addEffects(effect));
   }
 
   private CompletableFuture<Outcome> decide() {
@@ -111,8 +118,15 @@ class LeasesAndTransactionsTest {
   }
 
   @Test
-  void a_committed_transaction_is_leased_at_once_but_not_to_an_earlier_read() throws Exception {
-    CompletableFuture<Outcome> prepared = prepare();
+  void a_directory_is_leased_right_after_a_mkdir_but_not_to_an_earlier_read() throws Exception {
+    InsertDentry.Builder entry =
+        InsertDentry.newBuilder()
+            .setParent(InodeId.ROOT.value())
+            .setName(ByteString.copyFromUtf8("new"))
+            .setChild(77)
+            .setType(FileType.DIRECTORY);
+    CompletableFuture<Outcome> prepared =
+        prepare(Effect.newBuilder().setInsertDentry(entry).build());
     leases.acknowledgeRecall(SESSION, leases.pendingRecalls(SESSION).number());
     assertThat(kind(prepared)).isEqualTo(Outcome.Kind.APPLIED);
     long earlier = leases.readTimestamp();
