@@ -112,6 +112,13 @@ public final class BatchClient {
     return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list));
   }
 
+  /** Like {@link #list}, without any inodes. */
+  public ReadReply names(InodeId directory, ByteString after, int max) throws StatusException {
+    ListDirectory.Builder list =
+        ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
+    return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list.setNamesOnly(true)));
+  }
+
   /** Reads the inodes that exist with their chunks, in no particular order. */
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws StatusException {

@@ -213,7 +213,7 @@ final class CloneJob implements TreeJob {
     private ReadReply list(InodeId original, ByteString after, CloneDirectory copy)
         throws StatusException {
       try {
-        return namespace.batches().list(original, after, BatchClient.ENTRIES);
+        return namespace.batches().names(original, after, BatchClient.ENTRIES);
       } catch (StatusException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {
           throw e;
@@ -304,7 +304,7 @@ final class CloneJob implements TreeJob {
       ByteString last = page.get(page.size() - 1).getName();
       ByteString reached = after;
       for (boolean end = false; !end && order.compare(reached, last) < 0; ) {
-        ReadReply listed = namespace.batches().list(copy.id(), reached, BatchClient.ENTRIES);
+        ReadReply listed = namespace.batches().names(copy.id(), reached, BatchClient.ENTRIES);
         for (DirectoryEntry entry : listed.getEntriesList()) {
           reached = entry.getName();
           found.put(reached, new InodeId(entry.getDentry().getChild()));

@@ -20,12 +20,11 @@ final class ShareChunksOperation {
       throws StatusException, CannotPlanYetException {
     InodeId id = OperationChecks.id(share.getInode());
     OperationChecks.requireFileInBucket(context, id);
-    return MutationPlan.of(id, effect(share));
+    return MutationPlan.of(id, effect(share.toBuilder().clearIfExists().build()));
   }
 
   /** Plans the first step of cloning a batch of files. */
-  static MutationPlan plan(ShareFiles share, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(ShareFiles share, PlanningContext context) throws StatusException {
     if (context.volumes() != null) {
       throw new StatusException(ErrorCode.EOPNOTSUPP);
     }
@@ -34,9 +33,7 @@ final class ShareChunksOperation {
     for (ShareChunks file : share.getFilesList()) {
       InodeId id = OperationChecks.id(file.getInode());
       OperationChecks.requireLocal(context, id);
-      if (context.inode(id) != null) {
-        plan.step(id, effect(file));
-      }
+      plan.step(id, effect(file.toBuilder().setIfExists(true).build()));
     }
     return plan.build();
   }

@@ -306,7 +306,8 @@ record NamespaceReadService(
       throw new StatusException(ErrorCode.ENOTDIR);
     }
     int limit = Math.max(1, Math.min(ENTRIES_MAX, list.getLimit()));
-    List<DirectoryEntry> entries = namespace.list(id, list.getAfter(), limit + 1);
+    List<DirectoryEntry> entries =
+        namespace.list(id, list.getAfter(), limit + 1, !list.getNamesOnly());
     boolean isEnd = entries.size() <= limit;
     return ReadReply.newBuilder()
         .addInodes(directory)

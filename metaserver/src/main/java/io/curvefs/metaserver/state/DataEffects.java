@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
@@ -119,9 +120,16 @@ final class DataEffects {
 
   /** Marks chunks as shared. Changes nothing that a mount may have cached. */
   void share(ShareChunks share) throws ConditionFailedException {
-    Inode inode = inodes.existing(share.getInode()).build();
+    NamespaceRows namespace = new NamespaceRows(rows, fileSystem);
+    Inode inode = namespace.inode(new InodeId(share.getInode()));
+    if (inode == null) {
+      if (share.getIfExists()) {
+        return;
+      }
+      throw ConditionFailedException.conflict("no inode " + share.getInode());
+    }
     for (int index : share.getIndexesList()) {
-      Chunk chunk = new NamespaceRows(rows, fileSystem).chunk(inode, index);
+      Chunk chunk = namespace.chunk(inode, index);
       if (chunk != null && !chunk.getShared()) {
         Chunk.Builder shared = chunk.toBuilder().setShared(true);
         rows.put(RowKeys.chunk(fileSystem, inode.getId(), index), shared);

@@ -15,7 +15,9 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -36,9 +38,19 @@ public final class InodeContentsReader {
 
   private static final int XATTRS_PER_SCAN = 16;
 
+  /** A scan for chunks pays off for this many files whose ids are at most this far apart. */
+  private static final int SCANNED_MIN = 4;
+
+  private static final int GAP_MAX = 3;
+
   private final RowView rows;
   private final int fileSystem;
   private final NamespaceRows namespace;
+
+  /** The first chunks that the last scan found, by inode, and the highest id that it covered. */
+  private final Map<Long, byte[]> firstChunks = new HashMap<>();
+
+  private long scannedUpTo;
 
   /** The inodes from the first of these up to, but excluding, the second have no xattrs. */
   private long noXattrsFrom;
@@ -72,6 +84,9 @@ public final class InodeContentsReader {
     ReadReply.Builder reply = ReadReply.newBuilder();
     int next = 0;
     for (int bytes = 0; next < ids.length && bytes < REPLY_BYTES_MAX; next++) {
+      if (ids[next] > scannedUpTo) {
+        scanFirstChunks(ids, next);
+      }
       byte[] row = inodes.get(ids[next]);
       if (row != null) {
         InodeContents contents = contents(RowView.parse(row, Inode.parser()), get.getXattrs());
@@ -82,6 +97,38 @@ public final class InodeContentsReader {
       }
     }
     return reply.setIdsLookedAt(next).build();
+  }
+
+  /**
+   * Scans the chunks of files that were created together, which is several times faster than
+   * looking each one up. The prefix keeps the scan out of rows that were deleted long ago.
+   */
+  private void scanFirstChunks(long[] ids, int first) {
+    int last = first;
+    while (last + 1 < ids.length
+        && ids[last + 1] >= ids[last]
+        && ids[last + 1] - ids[last] <= GAP_MAX
+        && ids[last + 1] >>> Byte.SIZE == ids[first] >>> Byte.SIZE) {
+      last++;
+    }
+    if (last - first + 1 < SCANNED_MIN) {
+      return;
+    }
+    firstChunks.clear();
+    scannedUpTo = ids[last];
+    byte[] start = RowKeys.chunks(fileSystem, ids[first]);
+    int limit = (int) (ids[last] - ids[first]) + 1;
+    for (RowView.Row row : rows.scan(Arrays.copyOf(start, start.length - 1), start, limit)) {
+      if (RowKeys.chunkIndexOf(row.key()) == 0) {
+        firstChunks.put(RowKeys.inodeOf(row.key()), row.value());
+      }
+    }
+  }
+
+  private @Nullable Chunk chunk(Inode inode, int index) {
+    byte[] scanned =
+        index == 0 && inode.getCutsCount() == 0 ? firstChunks.get(inode.getId()) : null;
+    return scanned == null ? namespace.chunk(inode, index) : RowView.parse(scanned, Chunk.parser());
   }
 
   private InodeContents contents(Inode inode, boolean withXattrs) {
@@ -103,7 +150,7 @@ public final class InodeContentsReader {
     }
     int extents = 0;
     for (int index = 0; index < count && extents <= EXTENTS_MAX; index++) {
-      Chunk chunk = namespace.chunk(inode, index);
+      Chunk chunk = chunk(inode, index);
       if (chunk != null) {
         contents.addChunks(IndexedChunk.newBuilder().setIndex(index).setChunk(chunk));
         extents += chunk.getExtentsCount() + chunk.getBlocksCount();

@@ -45,6 +45,12 @@ public final class NamespaceRows {
    * @param after the name after which to start, or empty to start at the first
    */
   public List<DirectoryEntry> list(InodeId directory, ByteString after, int limit) {
+    return list(directory, after, limit, true);
+  }
+
+  /** Like {@link #list(InodeId, ByteString, int)}, optionally without reading the inodes. */
+  public List<DirectoryEntry> list(
+      InodeId directory, ByteString after, int limit, boolean withInodes) {
     byte[] prefix = RowKeys.dentries(fileSystem, directory.value());
     byte[] behind =
         after.isEmpty() ? null : RowKeys.dentry(fileSystem, directory.value(), after.toByteArray());
@@ -55,7 +61,7 @@ public final class NamespaceRows {
       dentries[i] = RowView.parse(rows.get(i).value(), Dentry.parser());
       children[i] = dentries[i].getChild();
     }
-    InodeBatchReader inodes = InodeBatchReader.read(view, fileSystem, children);
+    InodeBatchReader inodes = withInodes ? InodeBatchReader.read(view, fileSystem, children) : null;
     List<DirectoryEntry> entries = new ArrayList<>(dentries.length);
     for (int i = 0; i < dentries.length; i++) {
       byte[] key = rows.get(i).key();
@@ -64,7 +70,7 @@ public final class NamespaceRows {
               .setName(
                   UnsafeByteOperations.unsafeWrap(key, prefix.length, key.length - prefix.length))
               .setDentry(dentries[i]);
-      byte[] inode = inodes.get(children[i]);
+      byte[] inode = inodes == null ? null : inodes.get(children[i]);
       if (inode != null) {
         entry.setInode(UnsafeByteOperations.unsafeWrap(inode));
       }

@@ -14,6 +14,7 @@ import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetContents;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
@@ -24,12 +25,16 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetQuota;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.ShareFiles;
 import io.curvefs.proto.Slice;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.proto.Xattr;
+import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -134,6 +139,42 @@ class CreateBatchTest {
                     .addEffects(Effect.newBuilder().setInsertDentry(insert))));
     assertThat(machine.execute(batch(file("a", 7))).getKind()).isEqualTo(Outcome.Kind.LOCKED);
     assertThat(machine.execute(batch(file("b", 7))).getKind()).isEqualTo(Outcome.Kind.APPLIED);
+  }
+
+  @Test
+  void contents_have_the_chunks_and_xattrs_of_each_inode_and_sharing_ignores_deleted_ones()
+      throws StatusException {
+    NewEntry.Builder[] entries = new NewEntry.Builder[12];
+    for (int i = 0; i < entries.length; i++) {
+      entries[i] = file("f" + i, 100 + i);
+      entries[i].getChunksBuilder(0).getChunkBuilder().setShared(false);
+      if (i % 4 == 1) {
+        entries[i].getInodeBuilder().setLength(3L * ChunkLayout.CHUNK_BYTES);
+        entries[i].addChunks(file("", 200 + i).getChunks(0).toBuilder().setIndex(2));
+      }
+      if (i % 5 == 2) {
+        entries[i].addXattrs(Xattr.newBuilder().setName(name("user.a")).setValue(name("" + i)));
+      }
+    }
+    long first = machine.execute(batch(entries)).getNumber();
+    GetContents.Builder get = GetContents.newBuilder().setXattrs(true);
+    ShareFiles.Builder share = ShareFiles.newBuilder();
+    for (int i = 0; i <= entries.length; i++) { // the last one does not exist
+      get.addIds(first + i);
+      share.addFiles(ShareChunks.newBuilder().setInode(first + i).addIndexes(0));
+    }
+    assertThat(machine.execute(MutateRequest.newBuilder().setShareFiles(share)).getKind())
+        .isEqualTo(Outcome.Kind.APPLIED);
+
+    ReadReply reply = new InodeContentsReader(machine.rows, Machine.FILE_SYSTEM).read(get.build());
+
+    assertThat(reply.getContentsCount()).isEqualTo(entries.length);
+    for (int i = 0; i < entries.length; i++) {
+      entries[i].getChunksBuilder(0).getChunkBuilder().setShared(true);
+      assertThat(reply.getContents(i).getChunksList()).isEqualTo(entries[i].getChunksList());
+      assertThat(reply.getContents(i).getXattrsList()).isEqualTo(entries[i].getXattrsList());
+    }
+    Invariants.check(Machine.FILE_SYSTEM, List.of(machine.rows));
   }
 
   @Test
