@@ -364,11 +364,12 @@ class CloneJobTest {
     other.namespace.setAttributes(
         SetAttributes.newBuilder().setInode(child(source, "f0001").value()).setLength(5));
 
-    assertThat(runClone("dst").getCountsMap()).containsEntry(CloneCounts.FILES, PAGE + 10L);
+    // One thread, so that the existing name of the linked file is reached first.
+    assertThat(runClone(context(TreeCaller.ROOT, 1), "dst").getCountsMap()).containsEntry(CloneCounts.FILES, PAGE + 10L);
 
     assertCloned("dst");
     assertThat(child(copy, "f0000")).isEqualTo(kept);
-    assertThat(mount.requests("UNLINK")).isEqualTo(2);
+    assertThat(mount.requests("UNLINK")).isEqualTo(1);
     assertThatThrownBy(() -> runClone("dst")).hasMessage("file exists");
   }
 
