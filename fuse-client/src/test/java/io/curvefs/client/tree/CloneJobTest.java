@@ -365,7 +365,8 @@ class CloneJobTest {
         SetAttributes.newBuilder().setInode(child(source, "f0001").value()).setLength(5));
 
     // One thread, so that the existing name of the linked file is reached first.
-    assertThat(runClone(context(TreeCaller.ROOT, 1), "dst").getCountsMap()).containsEntry(CloneCounts.FILES, PAGE + 10L);
+    assertThat(runClone(context(TreeCaller.ROOT, 1), "dst").getCountsMap())
+        .containsEntry(CloneCounts.FILES, PAGE + 10L);
 
     assertCloned("dst");
     assertThat(child(copy, "f0000")).isEqualTo(kept);
