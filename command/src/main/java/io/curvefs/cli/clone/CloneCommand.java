@@ -80,8 +80,16 @@ public final class CloneCommand implements Callable<Integer> {
       throw new AccessDeniedException(FileNameCodec.of(source));
     }
 
+    String ticket = TreeJobHandle.ticket(original);
+    if (ticket == null) {
+      if (Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
+        throw alreadyExists();
+      }
+      return new PerFileClone(source, destination, threads).run();
+    }
+
     long begun = System.nanoTime();
-    Map<String, Long> counts = run(original, directory);
+    Map<String, Long> counts = run(original, ticket, directory);
     long ownersLost = counts.getOrDefault(CloneCounts.OWNERS_LOST, 0L);
     long attributesLost = counts.getOrDefault(CloneCounts.ATTRIBUTES_LOST, 0L);
     if (ownersLost + attributesLost > 0) {
@@ -144,10 +152,10 @@ public final class CloneCommand implements Callable<Integer> {
   }
 
   /** Runs the job and returns its counters. */
-  private Map<String, Long> run(Path original, Path directory) throws IOException {
+  private Map<String, Long> run(Path original, String ticket, Path directory) throws IOException {
     CloneTree.Builder clone =
         CloneTree.newBuilder()
-            .setSource(TreeJobHandle.ticket(original))
+            .setSource(ticket)
             .setName(ByteString.copyFrom(FileNameCodec.bytes(destination.getFileName())));
     for (Path point : MountTable.below(original)) {
       clone.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));

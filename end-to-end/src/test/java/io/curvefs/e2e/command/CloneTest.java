@@ -4,6 +4,7 @@ import static io.curvefs.e2e.fixture.TreeCommands.cloneTree;
 import static io.curvefs.e2e.fixture.TreeCommands.quota;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.cli.clone.PerFileClone;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
@@ -279,6 +280,18 @@ class CloneTest {
     assertThat(result.out()).contains("cloned 1 files", "1 skipped");
     assertThat(Shell.bash(one.path("rights/dst"), "stat -c '%n %a %u' *"))
         .isEqualTo("tool 755 0\n");
+  }
+
+  @Test
+  void the_per_file_fallback_for_older_mounts_makes_the_same_tree() throws IOException {
+    Shell.bash(
+        one.root(), "mkdir -p older/d; echo x > older/d/f; ln older/d/f older/g; ln -s g older/l");
+
+    assertThat(new PerFileClone(one.path("older"), one.path("older2"), 2).run()).isZero();
+
+    String list = "cd %s; find . -printf '%%p %%y %%m %%n %%T@\\n' | sort; cat l";
+    assertThat(Shell.bash(one.root(), list.formatted("older2")))
+        .isEqualTo(Shell.bash(one.root(), list.formatted("older")));
   }
 
   @Test

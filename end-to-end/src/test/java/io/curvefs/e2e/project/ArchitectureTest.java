@@ -462,6 +462,7 @@ class ArchitectureTest {
           "io.curvefs.runtime.libc..",
           "io.curvefs.runtime.libc..",
           DEVICE,
+          "io.curvefs.cli.clone..",
           "io.curvefs.cli.copy..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.client.meta.lease..",

@@ -17,6 +17,7 @@ import java.util.Arrays;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A command's handle to a tree job that runs in a mount. One thread may send input while another
@@ -70,12 +71,19 @@ public final class TreeJobHandle implements AutoCloseable {
     return job;
   }
 
-  /** Returns a ticket with which one request can name a file or directory of the same mount. */
-  public static String ticket(Path path) throws IOException {
+  /**
+   * Returns a ticket with which one request can name a file or directory of the same mount, or null
+   * if the mount cannot clone in batches for this process.
+   */
+  public static @Nullable String ticket(Path path) throws IOException {
     byte[] value = new byte[256];
     long length = LIBC.getxattr(cString(path), TreeJobs.TICKET, value, value.length);
     if (length < 0) {
-      throw failure(path, Errno.last());
+      int errno = Errno.last();
+      if (errno == Errno.EOPNOTSUPP || errno == Errno.ENODATA) {
+        return null;
+      }
+      throw failure(path, errno);
     }
     return new String(value, 0, (int) length, StandardCharsets.UTF_8);
   }

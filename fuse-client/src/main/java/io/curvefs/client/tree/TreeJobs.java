@@ -129,6 +129,11 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws StatusException {
     if (name.equals(TICKET)) {
+      TreeServices mount = services;
+      boolean groupsUnknown = caller.thread() == 0 && caller.uid() != 0;
+      if (mount == null || !mount.namespace().meta().supportsBatches() || groupsUnknown) {
+        throw new StatusException(ErrorCode.EOPNOTSUPP); // the command clones file by file
+      }
       String ticket = UUID.randomUUID().toString();
       tickets.put(ticket, inode);
       return ByteString.copyFromUtf8(ticket);

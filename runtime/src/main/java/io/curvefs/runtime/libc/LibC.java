@@ -113,4 +113,27 @@ public interface LibC {
   long sysconf(int name);
 
   String strerror(int error);
+
+  /**
+   * Offsets are passed as arrays: with six plain numbers, as for null offsets, the call fails with
+   * EINVAL through jnr-ffi.
+   */
+  long copy_file_range(
+      int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
+
+  int mknod(@In byte[] path, int mode, long device);
+
+  int chmod(@In byte[] path, int mode);
+
+  int lchown(@In byte[] path, int uid, int gid);
+
+  int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
+
+  long llistxattr(@In byte[] path, @Out byte[] names, long size);
+
+  long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
+
+  int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
+
+  int lremovexattr(@In byte[] path, @In byte[] name);
 }

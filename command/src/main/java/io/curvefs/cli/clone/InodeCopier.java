@@ -1,0 +1,105 @@
+package io.curvefs.cli.clone;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Comparator;
+import java.util.List;
+import java.util.concurrent.atomic.LongAdder;
+
+/** Copies single inodes with their attributes, and counts them. Thread-safe. */
+final class InodeCopier {
+  private static final String ACCESS_ACL = "system.posix_acl_access";
+  private static final String DEFAULT_ACL = "system.posix_acl_default";
+  private static final int SETUID_AND_SETGID = 06000;
+  private static final int OWNER_ONLY = 0600;
+
+  private final LongAdder files = new LongAdder();
+  private final LongAdder bytes = new LongAdder();
+  private final LongAdder directories = new LongAdder();
+  private final LongAdder others = new LongAdder();
+  private final LongAdder ownersLost = new LongAdder();
+  private final LongAdder attributesLost = new LongAdder();
+
+  TreeCloner.CloneCounts counts() {
+    return new TreeCloner.CloneCounts(
+        files.sum(),
+        bytes.sum(),
+        directories.sum(),
+        others.sum(),
+        ownersLost.sum(),
+        attributesLost.sum());
+  }
+
+  /** Creates a directory that only the owner can enter until {@link #finish}. */
+  void makeDirectory(Path copy) throws IOException {
+    Files.createDirectory(
+        copy, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    directories.increment();
+  }
+
+  /**
+   * Copies an inode that is not a directory.
+   *
+   * @param isHidden whether the copy is in a directory that other users cannot enter yet
+   */
+  void make(Path original, InodeStatus status, Path copy, boolean isHidden) throws IOException {
+    if (status.isRegular()) {
+      int mode = isHidden ? OWNER_ONLY | (status.permissions() & 0777) : OWNER_ONLY;
+      bytes.add(CloneSyscalls.cloneFile(original, copy, mode));
+      files.increment();
+    } else if (status.isSymlink()) {
+      Files.createSymbolicLink(copy, Files.readSymbolicLink(original));
+      others.increment();
+    } else {
+      CloneSyscalls.makeNode(copy, status.type() | OWNER_ONLY, status.rdev());
+      others.increment();
+    }
+  }
+
+  void link(Path first, Path further) throws IOException {
+    Files.createLink(further, first);
+    others.increment();
+  }
+
+  /** Removes the ACLs that a new inode inherited from its directory. */
+  void removeInheritedAcls(Path copy) throws IOException {
+    for (String name : CloneSyscalls.attributeNames(copy)) {
+      if (name.equals(ACCESS_ACL) || name.equals(DEFAULT_ACL)) {
+        CloneSyscalls.removeAttribute(copy, name);
+      }
+    }
+  }
+
+  /**
+   * Copies the attributes. The owner is set first, because chown clears setuid bits and
+   * capabilities. The ACL and mode are set late, because they may revoke the permission to set
+   * attributes.
+   */
+  void finish(Path original, InodeStatus status, Path copy) throws IOException {
+    InodeStatus made = InodeStatus.of(copy);
+    int mode = status.permissions();
+    if ((made.uid() != status.uid() || made.gid() != status.gid())
+        && !CloneSyscalls.setOwner(copy, status.uid(), status.gid())) {
+      ownersLost.increment();
+      boolean hasGroup =
+          made.gid() == status.gid() || CloneSyscalls.setOwner(copy, -1, status.gid());
+      if (!hasGroup || !status.isDirectory()) {
+        mode &= ~SETUID_AND_SETGID; // they would grant the privileges of a different user or group
+      }
+    }
+
+    List<String> names = CloneSyscalls.attributeNames(original);
+    names.sort(Comparator.comparing(ACCESS_ACL::equals));
+    for (String name : names) {
+      if (!CloneSyscalls.copyAttribute(original, copy, name)) {
+        attributesLost.increment();
+      }
+    }
+    if (!status.isSymlink() && made.permissions() != mode) {
+      CloneSyscalls.setMode(copy, mode);
+    }
+    CloneSyscalls.setTimes(copy, status.accessed(), status.modified());
+  }
+}

@@ -1,0 +1,194 @@
+package io.curvefs.cli.clone;
+
+import io.curvefs.cli.quota.QuotaAdminCommand;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileErrorMessages;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.terminal.TerminalDetector;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.Routing;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.io.IOException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.FileVisitResult;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.SimpleFileVisitor;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.util.Map;
+
+/**
+ * Clones through system calls, one file at a time, where the mount cannot run the job in batches:
+ * it or a metaserver runs an earlier version, or it cannot see the caller's groups.
+ */
+public final class PerFileClone {
+  private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
+
+  private final Path source;
+  private final Path destination;
+  private final int threads;
+  private long skipped;
+
+  public PerFileClone(Path source, Path destination, int threads) {
+    this.source = source;
+    this.destination = destination;
+    this.threads = threads;
+  }
+
+  /** Clones to a destination that does not exist, prints the result and returns the exit status. */
+  public int run() throws IOException {
+    Path original = source.toRealPath();
+    Path copy = destination.toAbsolutePath();
+    requireCloneSupport(original);
+
+    long begun = System.nanoTime();
+    TreeCloner.CloneCounts cloned = run(original, copy);
+    if (cloned.ownersLost() + cloned.attributesLost() > 0) {
+      System.err.printf(
+          "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
+              + " extended attributes%n",
+          cloned.ownersLost(), cloned.attributesLost());
+    }
+    System.out.printf(
+        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
+        cloned.files(),
+        ByteSize.text((double) cloned.bytes()),
+        cloned.directories(),
+        cloned.others(),
+        (System.nanoTime() - begun) / 1e9,
+        skipped == 0 ? "" : "; " + skipped + " skipped");
+    return skipped == 0 ? 0 : 1;
+  }
+
+  private void requireCloneSupport(Path original) throws IOException {
+    MountTable.MountEntry entry =
+        MountTable.containing(original)
+            .orElseThrow(
+                () ->
+                    new IOException(
+                        FileNameCodec.of(source)
+                            + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
+    MountSpec spec = MountSpec.parse(entry.source());
+    try (AdminClient client = new AdminClient(spec.servers())) {
+      Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT_TIMEOUT);
+      if (routing.getFileSystem().hasVolumeStorage()) {
+        throw new IOException(
+            "'"
+                + spec.fileSystem()
+                + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
+      }
+      if (!routing.getOneHost()) {
+        throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
+      }
+    } catch (StatusException e) {
+      // Users of the mount need no token: skip this check, and let the mount share what it can.
+      if (!RpcErrors.isAuthFailure(e) && e.errorCode() != ErrorCode.NOT_GRANTED) {
+        throw e;
+      }
+    }
+
+    Map<String, Double> statistics;
+    long staged;
+    try {
+      MountHandle mount = MountHandle.containing(original);
+      statistics = mount.statistics();
+      staged = mount.backlog().map(MountHandle.BacklogStatus::files).orElse(0L);
+    } catch (IOException e) {
+      System.err.println(
+          "curvefs: cannot query the mount's root from here: if the mount runs an older"
+              + " version, the data is copied");
+      return;
+    }
+    if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
+      throw new IOException(
+          "the mount at "
+              + FileNameCodec.of(entry.point())
+              + " runs an older version and would copy the data: remount it with this version");
+    }
+    if (staged > 0) {
+      System.err.printf(
+          "curvefs: %d files are still in the write-back journal: any that are not"
+              + " uploaded by the time they are cloned are copied instead%n",
+          staged);
+    }
+  }
+
+  private TreeCloner.CloneCounts run(Path original, Path copy) throws IOException {
+    try (ProgressLine lines = new ProgressLine();
+        TerminalProgressBar bar =
+            TerminalDetector.isStderrTerminal()
+                ? TerminalProgressBar.ofSteps("clone", countEntries(original, lines))
+                : TerminalProgressBar.NONE) {
+      TreeCloner.CloneListener listener =
+          new TreeCloner.CloneListener() {
+            @Override
+            public void progressed(TreeCloner.CloneCounts soFar) {
+              String bytes = ByteSize.text((double) soFar.bytes());
+              if (bar.isShown()) {
+                bar.show(soFar.names(), bytes);
+              } else {
+                lines.show("cloned " + soFar.names() + " entries, " + bytes);
+              }
+            }
+
+            @Override
+            public void skipped(IOException reason) {
+              skipped++;
+              System.err.println(
+                  "curvefs: skipped: " + TerminalEscaper.escape(describeFailure(reason)));
+            }
+          };
+      return new TreeCloner(threads, listener).run(original, copy);
+    } catch (IOException e) {
+      if (e instanceof FileAlreadyExistsException
+          || Files.notExists(copy, LinkOption.NOFOLLOW_LINKS)) {
+        throw e;
+      }
+      throw new IOException(
+          describeFailure(e)
+              + "; "
+              + FileNameCodec.of(destination)
+              + " is incomplete: remove it before you try again",
+          e);
+    }
+  }
+
+  private static String describeFailure(IOException failure) {
+    return String.valueOf(FileErrorMessages.withReason(failure).getMessage());
+  }
+
+  /** Counts the entries in the tree, as the total for the progress bar. */
+  private static long countEntries(Path original, ProgressLine progress) throws IOException {
+    long[] names = {0};
+    Files.walkFileTree(
+        original,
+        new SimpleFileVisitor<>() {
+          @Override
+          public FileVisitResult preVisitDirectory(Path directory, BasicFileAttributes attributes) {
+            return visitFile(directory, attributes);
+          }
+
+          @Override
+          public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) {
+            progress.show("found " + ++names[0] + " entries");
+            return FileVisitResult.CONTINUE;
+          }
+
+          @Override
+          public FileVisitResult visitFileFailed(Path file, IOException reason) {
+            return FileVisitResult.CONTINUE; // the clone itself reports the error
+          }
+        });
+    return names[0];
+  }
+}
