@@ -14,8 +14,10 @@ import itertools
 import os
 import random
 import select
+import signal
 import subprocess
 import sys
+import tempfile
 import time
 import traceback
 
@@ -24,7 +26,8 @@ HOSTS = HOSTS.split(',')
 HISTORY = os.open(HISTORY_FILE, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 RANDOM = random.Random(f'{SEED} {HOST} {ROLE}')
 LIBC = ctypes.CDLL(None, use_errno=True)
-AT_FDCWD, RENAME_EXCHANGE = -100, 2
+AT_FDCWD, RENAME_EXCHANGE, PR_SET_PDEATHSIG = -100, 2, 1
+CURVEFS = os.path.abspath(f'{__file__}/../../../../../../bin/curvefs')
 SECONDS_MAX = 4 * 3600
 RECORD_BYTES = 32
 DATASET_FILES = 400
@@ -203,6 +206,54 @@ def announcements(host):
     return os.open(f'{os.path.dirname(HISTORY_FILE)}/{host}.announcements', os.O_RDWR | os.O_CREAT | os.O_APPEND)
 
 
+# Trees for curvefs copy, clone and remove. The root has more entries than one batch.
+
+TREE_FILES = ['first', 'last', 'sub/file', 'sub/deep/file']
+TREE_LINKS = {'sub/hardlink': 'first', 'sub/symlink': 'sub/file'}
+TREE_PATHS = {'sub', 'sub/deep', *TREE_FILES, *TREE_LINKS, *(f'gap{number}' for number in range(300))}
+
+
+def write_tree(root, version):
+    os.makedirs(f'{root}/sub/deep')
+    for path in TREE_PATHS - {'sub', 'sub/deep', *TREE_LINKS}:
+        with open(f'{root}/{path}', 'wb') as file:
+            file.write(content(version + TREE_FILES.index(path)) if path in TREE_FILES else b'')
+    os.link(f'{root}/first', f'{root}/sub/hardlink')
+    os.symlink('file', f'{root}/sub/symlink')
+
+
+def unless_removed(call, *arguments):
+    try:
+        return call(*arguments)
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ESTALE):
+            raise
+
+
+def read_file(path):
+    with opened(path, os.O_RDONLY) as descriptor:
+        return read_all(descriptor)
+
+
+def describe_tree(root):
+    """The items are the versions of the tree to which its files belong."""
+    listings = {directory: unless_removed(os.listdir, f'{root}/{directory}') for directory in ('', 'sub/', 'sub/deep/')}
+    paths = [directory + name for directory, names in listings.items() for name in names or []]
+    if len(set(paths) & TREE_PATHS) < len(paths):
+        return {'saw': 'corrupt', 'detail': f'duplicate or unknown names {set(paths) - TREE_PATHS}'}
+    files = {path: describe_version(data) for path in [*TREE_FILES, *TREE_LINKS]
+             if (data := unless_removed(read_file, f'{root}/{path}')) is not None}
+    for path, file in files.items():
+        if file['saw'] == 'corrupt':
+            return {**file, 'path': path}
+    versions = {file['version'] - TREE_FILES.index(TREE_LINKS.get(path, path)) for path, file in files.items() if 'version' in file}
+    whole_files = sum(file['saw'] == 'whole' for file in files.values())
+    is_whole = len(paths) == len(TREE_PATHS) and whole_files == len(TREE_FILES) + len(TREE_LINKS)
+    is_absent = not files and all(names is None for names in listings.values())
+    return {'saw': 'whole' if is_whole else 'absent' if is_absent else 'partial', 'items': ','.join(map(str, versions)),
+            'detail': f'{len(paths)} names, {whole_files} whole files'}
+
+
 # Operations
 
 def publish(style, name):
@@ -264,11 +315,29 @@ def cycle():
         os.rmdir(name)
 
 
+def tree_command(command, *paths, **fields):
+    """The command changes the last path. It ends with the worker, so that it cannot reach a later mount."""
+    with Operation(command, paths[-1]) as operation:
+        operation.note(**fields)
+        done = subprocess.run([CURVEFS, command, *paths], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              preexec_fn=lambda: LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+        if done.returncode:
+            operation.note(message=' '.join(done.stderr.split())[-500:])
+            raise OSError(errno.EIO if 'an upload failed' in done.stderr else errno.EPROTO, command)
+    return not operation.failed
+
+
+def walk_trees(host):
+    for path in f'trees/{host}.copy', f'trees/{host}.clone':
+        with Operation('walk', path) as operation:
+            operation.note(**describe_tree(path))
+
+
 # Roles
 
 def setup():
     with Operation('setup', '.'):
-        for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch']:
+        for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch', 'trees']:
             os.mkdir(directory)
         for path in LOGS + [f'anchors/{host}' for host in HOSTS]:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
@@ -363,6 +432,44 @@ def namer():
         yield 0.4
 
 
+def await_walk():
+    """Waits until the tree walker has walked the trees while they do not change, or seems to be stopped."""
+    channel, deadline = announcements(f'{HOST}.walks'), time.monotonic() + 5
+    walks = os.fstat(channel).st_size + 2  # one may have begun already
+    while os.fstat(channel).st_size < walks and time.monotonic() < deadline:
+        yield 0.1
+    os.close(channel)
+
+
+def tree_owner(clones):
+    """A clone outlives its source. Removes whatever a failure or a crash has left."""
+    copy, clone = f'trees/{HOST}.copy', f'trees/{HOST}.clone'
+    while True:
+        with Operation('probe', 'trees') as probe:
+            left = [path for path in (copy, clone) if exists(path)]
+        if not probe.failed and left:
+            tree_command('remove', left[0])
+        elif not probe.failed:
+            with tempfile.TemporaryDirectory(dir=os.path.dirname(HISTORY_FILE)) as source:
+                write_tree(source, version := now())
+                copied = tree_command('copy', source, copy, version=version)
+            if copied and clones:
+                yield from await_walk()
+                tree_command('clone', copy, clone, version=version)
+        yield from await_walk()
+        yield 1
+
+
+def tree_walker():
+    """Walks the trees of the previous host, both while they change and in between."""
+    owner = HOSTS[HOSTS.index(HOST) - 1]
+    channel = announcements(f'{owner}.walks')
+    while True:
+        walk_trees(owner)
+        os.write(channel, b'.')
+        yield 0.5
+
+
 def auditor():
     """Reads everything once."""
     for style, host in itertools.product(STYLES, HOSTS):
@@ -371,6 +478,8 @@ def auditor():
         read('read-log', path, describe_log)
     list_directory('claims')
     list_directory('scratch')
+    for host in HOSTS:
+        walk_trees(host)
     yield 0
 
 
@@ -403,6 +512,9 @@ ROLES = {
     'flock': lambda: locker('locks/flock', fcntl.flock, os.O_APPEND),
     'fcntl': lambda: locker('locks/fcntl', fcntl.lockf, 0),
     'namer': namer,
+    'tree-cloner': lambda: tree_owner(clones=True),
+    'tree-copier': lambda: tree_owner(clones=False),
+    'tree-walker': tree_walker,
     'auditor': auditor,
     'dataset-writer': dataset_writer,
     'dataset-reader': dataset_reader,

@@ -18,6 +18,7 @@ final class Checker {
             LogCheck.violations(history),
             LockCheck.violations(history),
             NameCheck.violations(history),
+            TreeCheck.violations(history),
             ErrorCheck.violations(history, hostsWithTimeouts))
         .flatMap(Function.identity())
         .toList();

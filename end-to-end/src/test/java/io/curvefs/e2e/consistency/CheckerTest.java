@@ -146,6 +146,26 @@ class CheckerTest {
   }
 
   @Test
+  void a_walk_sees_the_whole_result_of_a_tree_command_that_has_returned() {
+    String history =
+        """
+        10 a copy tree end=15 version=1
+        20 a remove tree end=25
+        30 a clone tree end=35 version=2
+        """;
+    assertThat(check(history, "16 b walk tree end=17 saw=whole items=1")).isEmpty();
+    assertThat(check(history, "26 b walk tree end=27 saw=absent")).isEmpty();
+    assertThat(check(history, "21 b walk tree end=33 saw=partial items=1,2")).isEmpty();
+    assertThat(check(history, "16 b walk tree end=17 saw=partial items=1"))
+        .containsExactly(STALE_READ);
+    assertThat(check(history, "26 b walk tree end=27 saw=partial")).containsExactly(STALE_READ);
+    assertThat(check(history, "31 b walk tree end=33 saw=partial items=1"))
+        .containsExactly(STALE_READ);
+    assertThat(check(history, "36 b walk tree end=37 saw=absent")).containsExactly(STALE_READ);
+    assertThat(check(history, "31 b walk tree end=33 saw=corrupt")).containsExactly(CORRUPT_DATA);
+  }
+
+  @Test
   void errors_need_a_crash_of_the_same_host_or_an_explicit_timeout() {
     String failed = "10 a cycle scratch end=15 error=ENOTCONN";
     assertThat(check(failed, "12 a crash - end=20")).isEmpty();

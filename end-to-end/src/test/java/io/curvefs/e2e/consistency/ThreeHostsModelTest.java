@@ -24,6 +24,8 @@ import io.curvefs.runtime.time.WallClock;
 import io.curvefs.testing.TestSeed;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -42,16 +44,19 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Random locks, renames, quotas, writes and removals from three mounts, while metaservers are
- * killed. Every answer is compared with a model. Other runs: {@code -Dcurvefs.test.seed=N}.
+ * Random locks, renames, quotas, writes, removals and tree commands from three mounts, while
+ * metaservers are killed. Every answer is compared with a model. Other runs: {@code
+ * -Dcurvefs.test.seed=N}.
  */
 @Timeout(600)
 @Tag("extended")
 class ThreeHostsModelTest {
   private static final long SEED = TestSeed.get();
   private static final int STEPS_PER_ROUND = 200;
+  private static final int STEPS_PER_TREE_COMMAND = 12;
   private static final int HOSTS = 3;
   private static final Duration SOON = Duration.ofSeconds(60);
   private static final List<String> NAMES = List.of("a", "b", "c", "d");
@@ -121,6 +126,9 @@ class ThreeHostsModelTest {
 
   private final List<String> history = new ArrayList<>();
   private final Set<String> answersSeen = new TreeSet<>();
+  private List<Mount> mounts;
+  private int treeCommands;
+  @TempDir Path sources;
   private Cluster cluster;
   private MetaClient admin;
   private int host;
@@ -130,7 +138,7 @@ class ThreeHostsModelTest {
     cluster = new Cluster(3);
     awaitReplicas();
     cluster.createFileSystem(Storage.BUCKET, "model");
-    List<Mount> mounts =
+    mounts =
         Stream.generate(() -> cluster.unmounted("model", "attr_timeout=0", "entry_timeout=0"))
             .limit(HOSTS)
             .toList();
@@ -201,7 +209,8 @@ class ThreeHostsModelTest {
     }
     assertThat(answersSeen)
         .as("what seed %d has tried", SEED)
-        .contains("flock EAGAIN", "lock EAGAIN", "rename done", "rename EEXIST", "rename EINVAL");
+        .contains("flock EAGAIN", "lock EAGAIN", "rename done", "rename EEXIST", "rename EINVAL")
+        .contains("curvefs clone", "curvefs copy", "curvefs remove");
   }
 
   private void awaitReplicas() {
@@ -225,6 +234,88 @@ class ThreeHostsModelTest {
         case 12 -> flock(pick(held));
         default -> lock(pick(held));
       }
+      if (step % STEPS_PER_TREE_COMMAND == STEPS_PER_TREE_COMMAND - 1) {
+        host = random.nextInt(HOSTS);
+        switch (treeCommands++ % 3) {
+          case 0 -> copyTree();
+          case 1 -> cloneTree(likelyTaken(), anyPlace());
+          default -> removeTree(likelyTaken());
+        }
+      }
+    }
+  }
+
+  private Path path(Place place) {
+    return mounts.get(host).root().resolve(place.path).normalize();
+  }
+
+  /** Runs a tree command on the current host, and returns whether it was meant to succeed. */
+  private boolean command(boolean succeeds, String name, Path... paths) {
+    String[] words =
+        Stream.concat(Stream.of(name), Stream.of(paths).map(Path::toString)).toArray(String[]::new);
+    var result = InProcessCommand.curvefs((Object[]) words);
+    history.add("host %d: curvefs %s: %s".formatted(host, String.join(" ", words), result));
+    assertThat(result.exit() == 0).as(this::story).isEqualTo(succeeds);
+    if (succeeds) {
+      answersSeen.add("curvefs " + name);
+    }
+    return succeeds;
+  }
+
+  /** Adds a new tree with the shape of another to the model. Any host sees it at once. */
+  private void addCopy(Node original, Place place) throws IOException {
+    host = random.nextInt(HOSTS);
+    String inode = ask("inode", place.path);
+    assertThat(inode).as(this::story).containsOnlyDigits();
+    Node copy = new Node(Long.parseLong(inode), original.isDirectory);
+    assertThat(root.tree()).as(this::story).noneMatch(node -> node.id == copy.id);
+    copy.length = original.length;
+    place.parent.children.put(place.name, copy);
+    for (Map.Entry<String, Node> child : original.children.entrySet()) {
+      addCopy(child.getValue(), new Place(copy, child.getKey(), place.path + "/" + child.getKey()));
+    }
+    expect(copy.text(), "tree", place.path);
+  }
+
+  /** Writes a random local tree and returns its shape. */
+  private Node writeSource(Path path, int levels) throws IOException {
+    Node node = new Node(0, levels > 0);
+    if (node.isDirectory) {
+      Files.createDirectory(path);
+      for (String name : NAMES.subList(0, 1 + random.nextInt(2))) {
+        node.children.put(name, writeSource(path.resolve(name), random.nextInt(levels)));
+      }
+    } else {
+      node.length = random.nextInt(5000);
+      Files.write(path, new byte[(int) node.length]);
+    }
+    return node;
+  }
+
+  private void copyTree() throws IOException {
+    List<Place> free = places(root, ".").filter(place -> place.node() == null).toList();
+    if (!free.isEmpty()) {
+      Place to = pick(free);
+      Path source = sources.resolve("tree" + treeCommands);
+      Node shape = writeSource(source, 3);
+      command(true, "copy", source, path(to));
+      addCopy(shape, to);
+    }
+  }
+
+  private void cloneTree(Place from, Place to) throws IOException {
+    Node original = from.node();
+    boolean isValid = original != null && to.node() == null && !original.has(to.parent);
+    if (command(isValid, "clone", path(from), path(to))) {
+      addCopy(original, to);
+    }
+  }
+
+  private void removeTree(Place place) throws IOException {
+    if (command(place.node() != null, "remove", path(place))) {
+      place.parent.children.remove(place.name);
+      host = random.nextInt(HOSTS);
+      expect("ENOENT", "inode", place.path);
     }
   }
 

@@ -61,7 +61,7 @@ final class Workers {
             List.of(host.mountPoint(), history, seed));
     try {
       Process process =
-          new ProcessBuilder(command)
+          Checkout.process(command)
               .redirectErrorStream(true)
               .redirectOutput(output(name).toFile())
               .start();

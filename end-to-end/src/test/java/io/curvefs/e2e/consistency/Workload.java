@@ -2,6 +2,7 @@ package io.curvefs.e2e.consistency;
 
 import static java.util.Map.entry;
 
+import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +30,8 @@ final class Workload {
           "fcntl",
           "namer");
 
+  private static final boolean CAN_CLONE = Storage.CHOSEN == Storage.BUCKET;
+
   /** Successful operations without which a run proves too little. */
   private static final Map<String, Integer> MINIMUMS =
       Map.ofEntries(
@@ -45,7 +48,11 @@ final class Workload {
           entry("update", 50),
           entry("claim", 20),
           entry("cycle", 10),
-          entry("list", 5));
+          entry("list", 5),
+          entry("copy", 3),
+          entry("clone", CAN_CLONE ? 3 : 0),
+          entry("remove", 3),
+          entry("walk", 20));
 
   private static final long MILLIS_BETWEEN_STEPS = 3000;
 
@@ -58,6 +65,8 @@ final class Workload {
 
   static void execute(Run run, List<Schedule.Step> steps) throws IOException, InterruptedException {
     start(run);
+    List<String> treeRoles = List.of(CAN_CLONE ? "tree-cloner" : "tree-copier", "tree-walker");
+    run.hosts().forEach(host -> run.client(host).work(treeRoles));
     run.awaitProgress(Map.of());
     for (Schedule.Step step : steps) {
       Thread.sleep(MILLIS_BETWEEN_STEPS);
