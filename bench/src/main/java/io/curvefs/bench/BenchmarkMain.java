@@ -9,7 +9,7 @@ import picocli.CommandLine.Command;
 @Command(
     name = "curvefs",
     mixinStandardHelpOptions = true,
-    subcommands = {EpochsCommand.class, VolumeCrashTestCommand.class})
+    subcommands = {EpochsBenchmarkCommand.class, VolumeCrashTestCommand.class})
 public final class BenchmarkMain {
   private BenchmarkMain() {}
 

@@ -1,7 +1,7 @@
 package io.curvefs.cache;
 
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.page.PagedBytesRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
@@ -25,10 +25,10 @@ public interface BlockCache extends AutoCloseable {
    * @return the content with one reference, which the caller must release
    * @throws IOException if the source fails or no memory becomes free in time
    */
-  PagedBytes read(BlockId id, int bytesWanted) throws IOException;
+  PagedBytes read(SliceBlockId id, int bytesWanted) throws IOException;
 
-  /** Same as {@link #read(BlockId, int)} when the caller uses the whole block. */
-  default PagedBytes read(BlockId id) throws IOException {
+  /** Same as {@link #read(SliceBlockId, int)} when the caller uses the whole block. */
+  default PagedBytes read(SliceBlockId id) throws IOException {
     return read(id, id.length());
   }
 
@@ -41,42 +41,42 @@ public interface BlockCache extends AutoCloseable {
    * @throws IOException as for {@link #read}; the position of {@code dst} is then unchanged, and
    *     its contents past the position are undefined
    */
-  void readRange(BlockId id, int offset, ByteBuffer dst) throws IOException;
+  void readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /**
    * Returns whether the disk cache has the block, so that a range can be read without loading all
    * of it. Stats the file, with the same timeout as disk reads.
    */
-  boolean isOnDisk(BlockId id);
+  boolean isOnDisk(SliceBlockId id);
 
   /** Returns whether the block can be read without waiting for a slower tier. */
-  boolean isInMemory(BlockId id);
+  boolean isInMemory(SliceBlockId id);
 
   /** Returns a zero-copy view of a range of the block, or null if the block is not in memory. */
-  @Nullable PagedRange borrow(BlockId id, int offset, int length);
+  @Nullable PagedBytesRange borrow(SliceBlockId id, int offset, int length);
 
   /**
    * Like {@link #readRange}, for a sequential reader. The block is loaded once and retained until
    * it has been read. If the read-ahead buffer is full, only the range is fetched, so that no
    * stream fetches a block twice.
    */
-  void readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException;
+  void readSequential(SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /**
    * Loads a block in the background and retains it until it has been read or {@linkplain #release
    * released}. Best effort: the request is dropped when memory is short, and a failure surfaces
    * only in a later read.
    */
-  void prefetch(BlockId id);
+  void prefetch(SliceBlockId id);
 
   /** Releases a read-ahead block that its stream no longer needs. */
-  void release(BlockId id);
+  void release(SliceBlockId id);
 
   /**
    * Extends the retention of read-ahead blocks that a stream still needs. Otherwise they are
    * released after a few seconds.
    */
-  void renew(Collection<BlockId> ids);
+  void renew(Collection<SliceBlockId> ids);
 
   /** Releases read-ahead blocks that streams have abandoned. Must be called every few seconds. */
   void expire();
@@ -96,13 +96,13 @@ public interface BlockCache extends AutoCloseable {
    * @param blocks consecutive blocks of the file, starting at {@code offset}
    * @return whether the file is cached whole
    */
-  boolean cacheWholeFile(WholeFileId file, long offset, List<BlockId> blocks);
+  boolean cacheWholeFile(FileContentVersionId file, long offset, List<SliceBlockId> blocks);
 
   /**
    * Returns the local copy of a file cached whole, or of a block below the minimum size for such
    * files. Null if there is none, or if it is incomplete or not yet verified.
    */
-  @Nullable LocalFileCopy localCopy(CacheUnit unit);
+  @Nullable CachedPlainFile localCopy(DiskCacheEntryId unit);
 
   /**
    * Caches a newly written block if policy and capacity allow. Never blocks on disk I/O. The caller
@@ -110,7 +110,7 @@ public interface BlockCache extends AutoCloseable {
    *
    * @throws IllegalArgumentException if the length of {@code content} differs from the block's
    */
-  void offer(BlockId id, PagedBytes content);
+  void offer(SliceBlockId id, PagedBytes content);
 
   /**
    * Stores a block that is being uploaded in the shared cache, if policy says so. Never blocks.
@@ -118,7 +118,7 @@ public interface BlockCache extends AutoCloseable {
    * @param content must stay valid until the future completes; its positions do not change
    * @return completes normally, within a bounded time, once the block is stored or given up
    */
-  CompletableFuture<@Nullable Void> share(BlockId id, List<ByteBuffer> content);
+  CompletableFuture<@Nullable Void> share(SliceBlockId id, List<ByteBuffer> content);
 
   /**
    * Drops all blocks from memory and disk. Memcached is not cleared, because other hosts share it,

@@ -16,7 +16,7 @@ public record CacheStatistics(
     TierStatistics memory,
     TierStatistics disk,
     TierStatistics memcached,
-    LeaseStatistics leases,
+    DownloadLeaseStatistics leases,
     long sourceLoads,
     long sourceBytes,
     long prefetchesIssued,

@@ -10,15 +10,16 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** A source that counts, and that fails or stops when told to. */
-public final class FakeSource implements BlockSource {
-  private final ConcurrentMap<BlockId, AtomicInteger> loads = new ConcurrentHashMap<>();
-  private final ConcurrentMap<BlockId, AtomicInteger> rangeLoads = new ConcurrentHashMap<>();
+public final class FakeSource implements CacheMissBlockLoader {
+  private final ConcurrentMap<SliceBlockId, AtomicInteger> loads = new ConcurrentHashMap<>();
+  private final ConcurrentMap<SliceBlockId, AtomicInteger> rangeLoads = new ConcurrentHashMap<>();
   private final AtomicInteger failures = new AtomicInteger();
   public final CountDownLatch entered = new CountDownLatch(1);
   private volatile CountDownLatch gate = new CountDownLatch(0);
 
   @Override
-  public void load(BlockId id, int offset, int length, List<ByteBuffer> into) throws IOException {
+  public void load(SliceBlockId id, int offset, int length, List<ByteBuffer> into)
+      throws IOException {
     boolean whole = offset == 0 && length == id.length();
     (whole ? loads : rangeLoads).computeIfAbsent(id, key -> new AtomicInteger()).incrementAndGet();
     entered.countDown();
@@ -42,11 +43,11 @@ public final class FakeSource implements BlockSource {
     failures.set(times);
   }
 
-  public int loads(BlockId id) {
+  public int loads(SliceBlockId id) {
     return loads.getOrDefault(id, new AtomicInteger()).get();
   }
 
-  public int rangeLoads(BlockId id) {
+  public int rangeLoads(SliceBlockId id) {
     return rangeLoads.getOrDefault(id, new AtomicInteger()).get();
   }
 

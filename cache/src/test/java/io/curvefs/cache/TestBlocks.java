@@ -15,7 +15,7 @@ public final class TestBlocks {
 
   private TestBlocks() {}
 
-  public static byte[] bytesOf(BlockId id) {
+  public static byte[] bytesOf(SliceBlockId id) {
     byte[] bytes = new byte[id.length()];
     long state = id.slice() * 0x9E3779B97F4A7C15L + id.index() * 0xC2B2AE3D27D4EB4FL + id.length();
     for (int i = 0; i < bytes.length; i++) {
@@ -28,7 +28,7 @@ public final class TestBlocks {
   }
 
   /** Fills buffers as a source does. */
-  public static void load(BlockId id, int offset, int length, List<ByteBuffer> into) {
+  public static void load(SliceBlockId id, int offset, int length, List<ByteBuffer> into) {
     byte[] bytes = bytesOf(id);
     for (ByteBuffer part : into) {
       int count = part.remaining();
@@ -39,12 +39,12 @@ public final class TestBlocks {
     assertThat(length).as("bytes asked for but not wanted").isZero();
   }
 
-  public static PagedBytes content(PagePool pool, BlockId id) throws IOException {
+  public static PagedBytes content(PagePool pool, SliceBlockId id) throws IOException {
     return PagedBytes.fill(pool, id.length(), AT_ONCE, into -> load(id, 0, id.length(), into));
   }
 
   /** Checks all of the content and gives it back. */
-  public static void assertAndRelease(PagedBytes content, BlockId id) {
+  public static void assertAndRelease(PagedBytes content, SliceBlockId id) {
     assertThat(content).as("content of %s", id).isNotNull();
     try {
       ByteBuffer copy = ByteBuffer.allocate(id.length());

@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.auth.TokenSource;
@@ -24,7 +24,7 @@ import picocli.CommandLine.Spec;
           + " Kubernetes volumes.",
       "The Helm chart in deploy/ starts it; see docs/operating/kubernetes.md."
     })
-public final class CsiCommand extends AdminCommand {
+public final class CsiCommand extends MetaServerRequestCommand {
   private static final String SCHEME = "unix://";
   private static final String SESSION_NAME = "curvefs csi";
 
@@ -129,15 +129,17 @@ public final class CsiCommand extends AdminCommand {
     }
     return CsiNodeService.of(
         nodeId,
-        mounter == null ? localStager() : new RemoteVolumeStager(socket("--mounter", mounter)));
+        mounter == null
+            ? localStager()
+            : new ForwardingCsiVolumeStager(socket("--mounter", mounter)));
   }
 
-  private VolumeStager localStager() {
+  private CsiMountProcessLauncher localStager() {
     Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
     Path tokenFile =
         tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
-    return new LocalVolumeStager(
-        new LocalVolumeStager.StagerSettings(
+    return new LocalCsiVolumeStager(
+        new LocalCsiVolumeStager.StagerSettings(
             metaservers(), commands, state.toAbsolutePath(), options, tokenFile),
         this::session);
   }

@@ -2,7 +2,7 @@ package io.curvefs.csi;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Csi.CapacityRange;
 import io.curvefs.proto.Csi.ControllerExpandVolumeRequest;
 import io.curvefs.proto.Csi.ControllerExpandVolumeResponse;
@@ -113,7 +113,7 @@ public final class CsiControllerService {
               directory.delete();
             }
           });
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
         throw e;
       }

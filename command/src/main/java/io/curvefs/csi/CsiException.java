@@ -1,7 +1,7 @@
 package io.curvefs.csi;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.Serial;
@@ -30,7 +30,8 @@ final class CsiException extends IOException {
 
   /** Maps any failure to a gRPC status. */
   static Status status(IOException failure) {
-    if (failure instanceof StatusException refused && refused.errorCode() == ErrorCode.NO_TOKEN) {
+    if (failure instanceof ErrorCodeException refused
+        && refused.errorCode() == ErrorCode.NO_TOKEN) {
       return Status.UNAUTHENTICATED.withDescription(
           "authentication required: reference a secret with the key 'token' in the storage"
               + " class or the volume; see docs/operating/kubernetes.md");
@@ -38,7 +39,7 @@ final class CsiException extends IOException {
     Status.Code code = Status.Code.INTERNAL;
     if (failure instanceof CsiException refusal) {
       code = refusal.code;
-    } else if (failure instanceof StatusException refused) {
+    } else if (failure instanceof ErrorCodeException refused) {
       code = code(refused.errorCode());
     }
     boolean namesOnlyAFile =

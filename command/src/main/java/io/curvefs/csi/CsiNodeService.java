@@ -26,14 +26,14 @@ import org.slf4j.LoggerFactory;
 public final class CsiNodeService {
   private static final Logger log = LoggerFactory.getLogger(CsiNodeService.class);
 
-  private final VolumeStager stager;
+  private final CsiMountProcessLauncher stager;
   private final PerVolumeLock locks = new PerVolumeLock();
 
-  private CsiNodeService(VolumeStager stager) {
+  private CsiNodeService(CsiMountProcessLauncher stager) {
     this.stager = stager;
   }
 
-  public static ServerServiceDefinition of(String nodeId, VolumeStager stager) {
+  public static ServerServiceDefinition of(String nodeId, CsiMountProcessLauncher stager) {
     CsiNodeService node = new CsiNodeService(stager);
     NodeGetInfoResponse info = NodeGetInfoResponse.newBuilder().setNodeId(nodeId).build();
     return staging(stager)
@@ -45,12 +45,12 @@ public final class CsiNodeService {
         .build();
   }
 
-  /** Builds the part of the service that a {@link RemoteVolumeStager} calls. */
-  public static ServerServiceDefinition ofMounter(VolumeStager stager) {
+  /** Builds the part of the service that a {@link ForwardingCsiVolumeStager} calls. */
+  public static ServerServiceDefinition ofMounter(CsiMountProcessLauncher stager) {
     return staging(stager).build();
   }
 
-  private static CsiServiceBuilder staging(VolumeStager stager) {
+  private static CsiServiceBuilder staging(CsiMountProcessLauncher stager) {
     return new CsiServiceBuilder("Node")
         .addVoidHandler(CsiMethods.STAGE, stager::stage)
         .addVoidHandler(CsiMethods.UNSTAGE, stager::unstage);

@@ -11,7 +11,7 @@ import io.curvefs.client.tree.TreeCaller;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
@@ -48,10 +48,10 @@ final class CsiVolumeDirectory implements AutoCloseable {
   }
 
   /** Returns the directory, or null if it does not exist. */
-  private @Nullable InodeId find() throws StatusException {
+  private @Nullable InodeId find() throws ErrorCodeException {
     try {
       return new DirectoryPathResolver(namespace).find(ByteString.copyFromUtf8(handle.path()));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.ESTALE, ErrorCode.ENAMETOOLONG)
           .contains(e.errorCode())) {
         return null;
@@ -127,7 +127,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
           .mutator()
           .create(create.setParent(parent.value()).setName(bytes).setType(FileType.DIRECTORY))
           .id();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EEXIST) {
         throw e;
       }
@@ -168,7 +168,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
         new TreeJobContext(TreeCaller.ROOT, parent, REMOVAL_THREADS)
             .run(new RemoveJob(namespace, tree, (from, removed) -> {}));
       } catch (TreeJobException e) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.ofCode(e.problem().getErrno()), String.valueOf(e.getMessage()));
       }
       if (find() != null) {
@@ -192,7 +192,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
     }
   }
 
-  private Quota quota(InodeId directory) throws StatusException {
+  private Quota quota(InodeId directory) throws ErrorCodeException {
     return namespace.freshAttributes(directory).extras().getQuota();
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.csi;
 
 import io.curvefs.client.mount.DeadMountException;
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.grpc.Status;
 import java.io.IOException;
@@ -46,7 +46,7 @@ final class NodeMounts {
    */
   static boolean isDead(MountTable.MountEntry mount) {
     try {
-      MountHandle.containing(mount.point()).pid();
+      MountControlClient.containing(mount.point()).pid();
       return false;
     } catch (IOException e) {
       return e instanceof DeadMountException;

@@ -1,7 +1,7 @@
 package io.curvefs.localcluster;
 
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountTable;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -21,12 +21,12 @@ public final class ForcedUnmount {
     }
     Optional<ProcessHandle> process = Optional.empty();
     try {
-      process = ProcessHandle.of(MountHandle.containing(root).pid());
+      process = ProcessHandle.of(MountControlClient.containing(root).pid());
     } catch (IOException e) {
       // No process serves the mount.
     }
     process.ifPresent(ProcessHandle::destroyForcibly);
-    if (!MountPoint.detach(root)) {
+    if (!MountPointOperations.detach(root)) {
       throw new IOException(root + " cannot be unmounted: run 'umount -l " + root + "'");
     }
     if (process.isPresent() && !ProcessExitWaiter.await(process.get(), EXIT_TIMEOUT)) {

@@ -11,7 +11,7 @@ import java.util.List;
 /**
  * Servers and mounts on this machine, with one directory for all their files. All processes, mounts
  * and files are removed at the end, even after a failure or Ctrl-C, unless the files are to be
- * kept. Thread-safe. Command words are given as for {@link LocalClusterCommands#line}.
+ * kept. Thread-safe. Command words are given as for {@link LocalClusterArguments#line}.
  */
 public final class LocalInstallation implements AutoCloseable {
   private final long began = System.nanoTime();
@@ -60,13 +60,13 @@ public final class LocalInstallation implements AutoCloseable {
 
   /** Builds the command line of a curvefs command. */
   public List<String> curvefs(Object... words) {
-    return LocalClusterCommands.line(home.curvefs(), LocalClusterCommands.line(words));
+    return LocalClusterArguments.line(home.curvefs(), LocalClusterArguments.line(words));
   }
 
   /** Runs a command to completion, and returns its output. */
   @CanIgnoreReturnValue
   public String run(Object... words) throws IOException {
-    return children.run(commandTimeout, 0, LocalClusterCommands.line(words)).text();
+    return children.run(commandTimeout, 0, LocalClusterArguments.line(words)).text();
   }
 
   /** Creates a mount point that is forcibly unmounted at the end. */
@@ -84,7 +84,7 @@ public final class LocalInstallation implements AutoCloseable {
    */
   public List<String> mountCommand(String source, Path root, String options) {
     Path log = path("logs").resolve(root.getFileName() + ".log");
-    return LocalClusterCommands.line(
+    return LocalClusterArguments.line(
         home.mountCurvefs(), source, root, "-o", "log_file=" + log + "," + options);
   }
 

@@ -43,7 +43,7 @@ public record SliceId(long value) {
    * @param idSeconds the time of the reservation, see {@code WallClock.idSeconds}; a group logs
    *     fewer than 2^18 entries per second
    */
-  public static SliceId of(GroupId group, long logIndex, int idSeconds) {
+  public static SliceId of(RaftGroupId group, long logIndex, int idSeconds) {
     if (group.value() >= GROUPS_MAX
         || logIndex <= 0
         || idSeconds <= 0

@@ -2,7 +2,7 @@ package io.curvefs.posix;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 
@@ -30,20 +30,20 @@ public record Acl(ByteString bytes) {
   /**
    * Validates and wraps an encoded ACL.
    *
-   * @throws StatusException EINVAL if the bytes are not a valid ACL; ENOSPC if it has too many
+   * @throws ErrorCodeException EINVAL if the bytes are not a valid ACL; ENOSPC if it has too many
    *     entries
    */
-  public static Acl checked(ByteString bytes) throws StatusException {
+  public static Acl checked(ByteString bytes) throws ErrorCodeException {
     Acl acl = new Acl(bytes);
     if (bytes.size() % ENTRY_BYTES != HEAD_BYTES
         || bytes.byteAt(0) != VERSION
         || acl.find(OWNER) < 0
         || acl.find(GROUP) < 0
         || acl.find(OTHERS) < 0) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     if (bytes.size() / ENTRY_BYTES > ENTRIES_MAX) {
-      throw new StatusException(ErrorCode.ENOSPC);
+      throw new ErrorCodeException(ErrorCode.ENOSPC);
     }
     return acl;
   }

@@ -10,7 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.util.Arrays;
 import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
@@ -19,7 +19,7 @@ class AclTest {
   private static void assertRefused(ByteString bytes, ErrorCode expected) {
     assertThatThrownBy(() -> Acl.checked(bytes))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(expected));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(expected));
   }
 
   @Test

@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
  * <pre>
  * &lt;uuid&gt;/curvefs.json                                           marker: this prefix is a CurveFS file system
  * &lt;uuid&gt;/data/&lt;2 hex&gt;/&lt;slice as 16 hex&gt;_&lt;index&gt;_&lt;length&gt;    one block of a slice
- * &lt;uuid&gt;/journals/&lt;16 hex&gt;_&lt;session&gt;                         see {@link JournalClaim}
+ * &lt;uuid&gt;/journals/&lt;16 hex&gt;_&lt;session&gt;                         see {@link JournalClaimMarker}
  * </pre>
  *
  * The two hex digits scatter neighbouring slices over 256 prefixes, because S3 limits requests per
@@ -32,13 +32,13 @@ public final class ObjectKeys {
 
   private ObjectKeys() {}
 
-  /** Key of one block; the parameters are those of {@link BlockKey}. */
+  /** Key of one block; the parameters are those of {@link DataObjectKey}. */
   public static String block(String fsUuid, long sliceId, int blockIndex, int blockLength) {
-    return block(new BlockKey(fsUuid, sliceId, blockIndex, blockLength));
+    return block(new DataObjectKey(fsUuid, sliceId, blockIndex, blockLength));
   }
 
   /** Key of one block. */
-  public static String block(BlockKey block) {
+  public static String block(DataObjectKey block) {
     HexFormat hex = HexFormat.of();
     byte prefix = (byte) ((block.sliceId() * SCATTER) >>> 56);
     return data(block.fsUuid())
@@ -52,7 +52,7 @@ public final class ObjectKeys {
   }
 
   /** Parses a block's key; empty if the string is not exactly such a key. */
-  public static Optional<BlockKey> parseBlock(String key) {
+  public static Optional<DataObjectKey> parseBlock(String key) {
     Matcher matcher = BLOCK.matcher(key);
     if (!matcher.matches()) {
       return Optional.empty();
@@ -63,7 +63,7 @@ public final class ObjectKeys {
       return Optional.empty();
     }
     long slice = Long.parseLong(matcher.group(2), 16);
-    BlockKey block = new BlockKey(matcher.group(1), slice, (int) index, (int) length);
+    DataObjectKey block = new DataObjectKey(matcher.group(1), slice, (int) index, (int) length);
     return block(block).equals(key) ? Optional.of(block) : Optional.empty();
   }
 
@@ -83,7 +83,7 @@ public final class ObjectKeys {
     return prefix(fsUuid) + "data/";
   }
 
-  /** Prefix of all {@link JournalClaim} keys of a file system. */
+  /** Prefix of all {@link JournalClaimMarker} keys of a file system. */
   static String journals(String fsUuid) {
     return prefix(fsUuid) + "journals/";
   }

@@ -46,7 +46,7 @@ class ObjectKeysTest {
       long slice = random.nextLong() >>> (1 + random.nextInt(62));
       int index = random.nextInt() >>> (1 + random.nextInt(30));
       int length = 1 + (random.nextInt() >>> (2 + random.nextInt(29)));
-      BlockKey block = new BlockKey(FS, slice, index, length);
+      DataObjectKey block = new DataObjectKey(FS, slice, index, length);
       assertThat(ObjectKeys.parseBlock(ObjectKeys.block(block)))
           .as("seed %d", seed)
           .contains(block);

@@ -1,6 +1,6 @@
 package io.curvefs.bench.crash;
 
-import io.curvefs.cli.bench.MountProbe;
+import io.curvefs.cli.bench.MountResourceSampler;
 import io.curvefs.cli.check.FsckReport;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.runtime.rpc.Deadline;
@@ -44,10 +44,10 @@ final class BlockAccountingChecker {
   }
 
   /** Waits until no blocks are reserved or quarantined. */
-  BlockUsageSnapshot awaitSettled(String when) throws IOException {
+  BlockUsageTotals awaitSettled(String when) throws IOException {
     Deadline deadline = Deadline.in(SETTLE_TIMEOUT);
     while (true) {
-      BlockUsageSnapshot space = cluster.space();
+      BlockUsageTotals space = cluster.space();
       if (space.isSettled()) {
         return space;
       }
@@ -65,13 +65,13 @@ final class BlockAccountingChecker {
    * Checks that, once the file system is idle, the used blocks equal the total of the files'
    * blocks.
    */
-  BlockUsageSnapshot checkUsedMatchesFiles(CrashTestMount mount, String when) throws IOException {
+  BlockUsageTotals checkUsedMatchesFiles(CrashTestMount mount, String when) throws IOException {
     awaitSettled(when);
     Deadline deadline = Deadline.in(SETTLE_TIMEOUT);
     while (true) {
-      ChildProcesses.pause(MountProbe.KERNEL_CACHE_EXPIRY_MILLIS);
+      ChildProcesses.pause(MountResourceSampler.KERNEL_CACHE_EXPIRY_MILLIS);
       long files = cluster.fileBlocks(mount.root());
-      BlockUsageSnapshot space = cluster.space();
+      BlockUsageTotals space = cluster.space();
       if (files == space.used() && space.isSettled()) {
         return space;
       }

@@ -3,13 +3,13 @@ package io.curvefs.bench.crash;
 import io.curvefs.cli.check.FsckReport;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.volume.PoolSetUsage;
-import io.curvefs.cli.volume.VolumeSpaceClient;
+import io.curvefs.cli.volume.VolumeUsageClient;
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.LocalInstallation;
 import io.curvefs.localcluster.LoopbackPorts;
+import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.fault.CrashPointFile;
-import io.curvefs.runtime.fault.FaultPoint;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
@@ -60,10 +60,10 @@ final class CrashTestCluster {
   CrashTestCluster(LocalInstallation installation) throws IOException {
     this.installation = installation;
     int first =
-        LoopbackPorts.findFree(PORT_PREFERRED, SERVERS * LocalClusterCommands.METASERVER_PORTS);
+        LoopbackPorts.findFree(PORT_PREFERRED, SERVERS * LocalClusterArguments.METASERVER_PORTS);
     ports =
         IntStream.range(0, SERVERS)
-            .mapToObj(i -> first + i * LocalClusterCommands.METASERVER_PORTS)
+            .mapToObj(i -> first + i * LocalClusterArguments.METASERVER_PORTS)
             .toList();
     volumes =
         IntStream.rangeClosed(1, VOLUMES).mapToObj(i -> installation.path("volume-" + i)).toList();
@@ -98,8 +98,8 @@ final class CrashTestCluster {
     CrashPointFile crashPointFile = crashPointFile(name);
     List<String> command =
         installation.curvefs(
-            LocalClusterCommands.metaserver(id, port, installation.path(name)),
-            LocalClusterCommands.peers(ports),
+            LocalClusterArguments.metaserver(id, port, installation.path(name)),
+            LocalClusterArguments.peers(ports),
             "--election-millis",
             ELECTION_MILLIS);
     ChildProcesses.RestartableServer process =
@@ -114,8 +114,8 @@ final class CrashTestCluster {
   }
 
   private List<String> adminCommand(Object... words) {
-    return LocalClusterCommands.line(
-        installation.curvefs(words), "--meta", LocalClusterCommands.addresses(ports));
+    return LocalClusterArguments.line(
+        installation.curvefs(words), "--meta", LocalClusterArguments.addresses(ports));
   }
 
   private CrashPointFile crashPointFile(String name) {
@@ -124,8 +124,8 @@ final class CrashTestCluster {
 
   /** Wraps a command so that its process watches a crash point file. */
   private static List<String> withCrashPoints(CrashPointFile crashPointFile, List<String> command) {
-    return LocalClusterCommands.line(
-        "env", DISABLE_C2, FaultPoint.VARIABLE + "=" + crashPointFile.file(), command);
+    return LocalClusterArguments.line(
+        "env", DISABLE_C2, CrashPoint.VARIABLE + "=" + crashPointFile.file(), command);
   }
 
   /** Returns the highest number of data group log entries that any server has applied. */
@@ -139,7 +139,7 @@ final class CrashTestCluster {
 
   /** Mounts the file system in a process that watches a crash point file. */
   void mountAt(Path root, CrashPointFile crashPointFile) throws IOException {
-    String source = LocalClusterCommands.addresses(ports) + "/" + FILE_SYSTEM;
+    String source = LocalClusterArguments.addresses(ports) + "/" + FILE_SYSTEM;
     List<String> command =
         withCrashPoints(
             crashPointFile, installation.mountCommand(source, root, NO_METADATA_CACHING));
@@ -172,16 +172,16 @@ final class CrashTestCluster {
    */
   private AdminClient client() {
     return new AdminClient(
-        ports.stream().map(LocalClusterCommands::address).map(HostPort::parse).toList());
+        ports.stream().map(LocalClusterArguments::address).map(HostPort::parse).toList());
   }
 
   /** Returns the usage of the only poolset, as reported by {@code volume usage}. */
-  BlockUsageSnapshot space() throws IOException {
+  BlockUsageTotals space() throws IOException {
     return retryDuringOutage(
         () -> {
           try (AdminClient client = client()) {
-            PoolSetUsage sums = VolumeSpaceClient.of(client, FILE_SYSTEM).sums().get(0);
-            return new BlockUsageSnapshot(
+            PoolSetUsage sums = VolumeUsageClient.of(client, FILE_SYSTEM).sums().get(0);
+            return new BlockUsageTotals(
                 sums.used(), sums.reserved(), sums.quarantined(), sums.free(), sums.inTransit());
           }
         });
@@ -200,15 +200,15 @@ final class CrashTestCluster {
   /**
    * Defragments as many files as possible.
    *
-   * @param crashPoint the crash point, in the format of {@link FaultPoint#VARIABLE}; empty for none
+   * @param crashPoint the crash point, in the format of {@link CrashPoint#VARIABLE}; empty for none
    */
   ChildProcesses.CommandResult defrag(String crashPoint) throws IOException {
     List<String> defrag = adminCommand("volume", "defrag", FILE_SYSTEM, "--json");
     List<String> command =
-        LocalClusterCommands.line("env", FaultPoint.VARIABLE + "=" + crashPoint, defrag);
+        LocalClusterArguments.line("env", CrashPoint.VARIABLE + "=" + crashPoint, defrag);
     return installation
         .children()
-        .run(VolumeCrashTest.COMMAND_TIMEOUT, FaultPoint.EXIT_STATUS, command);
+        .run(VolumeCrashTest.COMMAND_TIMEOUT, CrashPoint.EXIT_STATUS, command);
   }
 
   /** Returns the total blocks of all files under a directory, according to stat(2). */

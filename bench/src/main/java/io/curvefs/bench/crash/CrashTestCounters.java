@@ -1,6 +1,6 @@
 package io.curvefs.bench.crash;
 
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -31,12 +31,12 @@ final class CrashTestCounters {
   final AtomicLong backingBytesFreed = new AtomicLong();
   final AtomicLong filesBytesFreed = new AtomicLong();
 
-  private final Map<FaultPoint, AtomicLong> deathsAt = new EnumMap<>(FaultPoint.class);
+  private final Map<CrashPoint, AtomicLong> deathsAt = new EnumMap<>(CrashPoint.class);
   private final Consumer<String> log;
 
   CrashTestCounters(Consumer<String> log) {
     this.log = log;
-    for (FaultPoint point : FaultPoint.values()) {
+    for (CrashPoint point : CrashPoint.values()) {
       deathsAt.put(point, new AtomicLong());
     }
   }
@@ -75,22 +75,22 @@ final class CrashTestCounters {
    *
    * @param at the crash point that triggered; empty if the process was killed with SIGKILL
    */
-  void recordDeath(FaultPoint.ProcessRole role, Optional<FaultPoint> at) {
-    (role == FaultPoint.ProcessRole.METASERVER ? serverKills : clientKills).incrementAndGet();
+  void recordDeath(CrashPoint.ProcessRole role, Optional<CrashPoint> at) {
+    (role == CrashPoint.ProcessRole.METASERVER ? serverKills : clientKills).incrementAndGet();
     at.map(deathsAt::get).ifPresent(AtomicLong::incrementAndGet);
   }
 
   /** Returns the role's crash points that have triggered least often. */
-  List<FaultPoint> leastHitPoints(FaultPoint.ProcessRole role) {
-    Map<Long, List<FaultPoint>> byDeaths =
-        FaultPoint.of(role).stream()
+  List<CrashPoint> leastHitPoints(CrashPoint.ProcessRole role) {
+    Map<Long, List<CrashPoint>> byDeaths =
+        CrashPoint.of(role).stream()
             .collect(Collectors.groupingBy(deathsAt()::get, TreeMap::new, Collectors.toList()));
     return byDeaths.values().iterator().next();
   }
 
   /** Returns how often each crash point has triggered. */
-  Map<FaultPoint, Long> deathsAt() {
-    Map<FaultPoint, Long> deaths = new EnumMap<>(FaultPoint.class);
+  Map<CrashPoint, Long> deathsAt() {
+    Map<CrashPoint, Long> deaths = new EnumMap<>(CrashPoint.class);
     deathsAt.forEach((point, count) -> deaths.put(point, count.get()));
     return deaths;
   }

@@ -1,6 +1,6 @@
 package io.curvefs.bench.crash;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.ForcedUnmount;
 import io.curvefs.runtime.fault.CrashPointFile;
@@ -33,7 +33,7 @@ final class CrashTestMount implements KillableProcess {
   }
 
   private static ProcessHandle mountProcess(Path root) throws IOException {
-    return ProcessHandle.of(MountHandle.containing(root).pid())
+    return ProcessHandle.of(MountControlClient.containing(root).pid())
         .orElseThrow(() -> new IOException("the mount at " + root + " exited early"));
   }
 
@@ -85,6 +85,6 @@ final class CrashTestMount implements KillableProcess {
 
   /** Drops the caches of the kernel and the mount. */
   synchronized void dropCaches() throws IOException {
-    MountHandle.containing(root).dropCaches();
+    MountControlClient.containing(root).dropCaches();
   }
 }

@@ -1,6 +1,6 @@
 package io.curvefs.bench.crash;
 
-import io.curvefs.cli.bench.OptionRange;
+import io.curvefs.cli.bench.BenchOptionValidator;
 
 /**
  * Parameters of the crash test.
@@ -21,11 +21,11 @@ public record CrashTestOptions(
   private static final int SPARSE_GIB_MAX = 1 << 10;
 
   public CrashTestOptions {
-    OptionRange.require("--volume-mib", volumeMib, VOLUME_MIB_MIN, VOLUME_MIB_MAX);
-    OptionRange.require("--fill-rounds", fillRounds, 0, COUNT_MAX);
-    OptionRange.require("--kills", kills, 0, COUNT_MAX);
-    OptionRange.require("--seconds", seconds, 0, COUNT_MAX);
-    OptionRange.require("--minutes", minutes, 1, COUNT_MAX);
-    OptionRange.require("--sparse-gib", sparseGib, 1, SPARSE_GIB_MAX);
+    BenchOptionValidator.require("--volume-mib", volumeMib, VOLUME_MIB_MIN, VOLUME_MIB_MAX);
+    BenchOptionValidator.require("--fill-rounds", fillRounds, 0, COUNT_MAX);
+    BenchOptionValidator.require("--kills", kills, 0, COUNT_MAX);
+    BenchOptionValidator.require("--seconds", seconds, 0, COUNT_MAX);
+    BenchOptionValidator.require("--minutes", minutes, 1, COUNT_MAX);
+    BenchOptionValidator.require("--sparse-gib", sparseGib, 1, SPARSE_GIB_MAX);
   }
 }

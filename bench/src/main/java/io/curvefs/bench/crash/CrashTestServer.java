@@ -1,7 +1,7 @@
 package io.curvefs.bench.crash;
 
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.runtime.fault.CrashPointFile;
@@ -49,7 +49,7 @@ record CrashTestServer(
   }
 
   private double sumOverDataGroups(String metric) {
-    HostPort address = HostPort.parse(LocalClusterCommands.address(port));
+    HostPort address = HostPort.parse(LocalClusterArguments.address(port));
     ServerStatsRequest request = ServerStatsRequest.getDefaultInstance();
     try {
       ServerStatsReply reply =

@@ -1,7 +1,7 @@
 package io.curvefs.bench.crash;
 
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -30,7 +30,7 @@ final class ProcessKiller {
 
   private static final int POLL_MILLIS = 20;
 
-  private final FaultPoint.ProcessRole role;
+  private final CrashPoint.ProcessRole role;
   private final List<? extends KillableProcess> processes;
 
   /** Selects the process to kill with SIGKILL. */
@@ -48,7 +48,7 @@ final class ProcessKiller {
   }
 
   ProcessKiller(
-      FaultPoint.ProcessRole role,
+      CrashPoint.ProcessRole role,
       List<? extends KillableProcess> processes,
       Supplier<KillableProcess> victims,
       BlockAccountingChecker checks,
@@ -92,7 +92,7 @@ final class ProcessKiller {
       List<KillableProcess> chosen = new ArrayList<>(processes);
       Collections.shuffle(chosen, random);
       chosen = chosen.subList(0, Math.min(max, chosen.size()));
-      for (List<FaultPoint> points : List.of(findings.leastHitPoints(role), FaultPoint.of(role))) {
+      for (List<CrashPoint> points : List.of(findings.leastHitPoints(role), CrashPoint.of(role))) {
         int dead = crashAt(points, chosen);
         if (dead > 0) {
           return dead;
@@ -103,7 +103,7 @@ final class ProcessKiller {
     return 1;
   }
 
-  private int crashAt(List<FaultPoint> points, List<? extends KillableProcess> chosen)
+  private int crashAt(List<CrashPoint> points, List<? extends KillableProcess> chosen)
       throws IOException {
     for (KillableProcess one : chosen) {
       one.wish().arm(points);
@@ -112,9 +112,9 @@ final class ProcessKiller {
     while (chosen.stream().allMatch(KillableProcess::isAlive) && System.nanoTime() - until < 0) {
       ChildProcesses.pause(POLL_MILLIS);
     }
-    Map<KillableProcess, Optional<FaultPoint>> dead = new LinkedHashMap<>();
+    Map<KillableProcess, Optional<CrashPoint>> dead = new LinkedHashMap<>();
     for (KillableProcess one : chosen) {
-      Optional<FaultPoint> at = one.wish().disarm();
+      Optional<CrashPoint> at = one.wish().disarm();
       if (at.isPresent()) {
         dead.put(one, at);
       } else if (!one.isAlive()) {
@@ -129,7 +129,7 @@ final class ProcessKiller {
    * Restarts all dead processes before running fsck, because there is no quorum with two
    * metaservers down.
    */
-  private void restartAndVerify(Map<KillableProcess, Optional<FaultPoint>> dead)
+  private void restartAndVerify(Map<KillableProcess, Optional<CrashPoint>> dead)
       throws IOException {
     long died = System.nanoTime();
     for (KillableProcess one : dead.keySet()) {
@@ -137,7 +137,7 @@ final class ProcessKiller {
       one.restart();
     }
     double downSeconds = (System.nanoTime() - died) / 1e9;
-    for (Map.Entry<KillableProcess, Optional<FaultPoint>> each : dead.entrySet()) {
+    for (Map.Entry<KillableProcess, Optional<CrashPoint>> each : dead.entrySet()) {
       findings.recordDeath(role, each.getValue());
       String death =
           "kill %d, of %s%s"

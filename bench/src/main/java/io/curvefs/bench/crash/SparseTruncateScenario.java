@@ -63,7 +63,7 @@ final class SparseTruncateScenario {
       }
       file.sync();
     }
-    BlockUsageSnapshot written = checks.awaitSettled("before the truncate");
+    BlockUsageTotals written = checks.awaitSettled("before the truncate");
     double entriesBefore = cluster.entriesApplied();
     long begun = System.nanoTime();
     try (SyscallFile file = SyscallFile.open(path)) {
@@ -71,7 +71,7 @@ final class SparseTruncateScenario {
     }
     double callSeconds = (System.nanoTime() - begun) / 1e9;
     Deadline deadline = Deadline.in(RECLAIM_TIMEOUT);
-    BlockUsageSnapshot now = cluster.space();
+    BlockUsageTotals now = cluster.space();
     while (now.used() > before || now.quarantined() > 0) {
       if (deadline.hasPassed()) {
         findings.leaked(now.used() - before + now.quarantined(), "after the truncate: " + now);

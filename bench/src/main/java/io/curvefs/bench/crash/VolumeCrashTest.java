@@ -54,8 +54,8 @@ public final class VolumeCrashTest {
     BlockAccountingChecker checks = new BlockAccountingChecker(cluster, findings);
     VolumeFillScenario fills =
         new VolumeFillScenario(options, cluster, mounts, checks, findings, crew);
-    RandomChangeScenario changes =
-        new RandomChangeScenario(options.seed(), cluster, mounts, findings, crew);
+    RandomChangeCrashScenario changes =
+        new RandomChangeCrashScenario(options.seed(), cluster, mounts, findings, crew);
     CrashInjector killers =
         new CrashInjector(
             cluster.servers(), mounts, checks, changes::verify, findings, options.seed());
@@ -84,7 +84,7 @@ public final class VolumeCrashTest {
    * groups lend each other blocks; in some it is emptied, so that they return block groups.
    */
   private void round(
-      int round, CrashInjector killers, VolumeFillScenario fills, RandomChangeScenario changes)
+      int round, CrashInjector killers, VolumeFillScenario fills, RandomChangeCrashScenario changes)
       throws IOException {
     // Allot kills in pairs of a metaserver and a mount: a single kill would always go to a
     // metaserver.

@@ -1,9 +1,9 @@
 package io.curvefs.bench.crash;
 
-import static io.curvefs.cli.bench.TestDataGenerator.PIECE_BYTES;
+import static io.curvefs.cli.bench.BenchDataGenerator.PIECE_BYTES;
 
+import io.curvefs.cli.bench.BenchDataGenerator;
 import io.curvefs.cli.bench.ParallelRunner;
-import io.curvefs.cli.bench.TestDataGenerator;
 import io.curvefs.localcluster.ChildProcesses;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -78,7 +78,7 @@ final class VolumeFillScenario {
     checks.awaitSettled("when " + name + " is full");
     fillRemainingBlocks(killers);
     findings.log("%s: %d files fill the volume; reading them".formatted(name, files.size()));
-    BlockUsageSnapshot full =
+    BlockUsageTotals full =
         checks.checkUsedMatchesFiles(mounts.get(0), "when " + name + " is full");
     findings.freeBlocksWhenFull.accumulateAndGet(full.free(), Math::max);
     if (full.free() > 0) {
@@ -154,7 +154,7 @@ final class VolumeFillScenario {
 
   /** Writes files until one does not fit. */
   private void fillOnce(int member, Random random) throws IOException {
-    TestDataGenerator content = new TestDataGenerator(options.seed(), PIECE_BYTES);
+    BenchDataGenerator content = new BenchDataGenerator(options.seed(), PIECE_BYTES);
     WriteOutcome outcome = WriteOutcome.WRITTEN;
     while (outcome == WriteOutcome.WRITTEN) {
       long file = nextFile.getAndIncrement();
@@ -179,7 +179,7 @@ final class VolumeFillScenario {
    * @param scarce set once a file has failed to fit in any directory
    */
   private void fillRemainingBlocks(int directory, AtomicBoolean scarce) throws IOException {
-    TestDataGenerator content = new TestDataGenerator(options.seed(), PIECE_BYTES);
+    BenchDataGenerator content = new BenchDataGenerator(options.seed(), PIECE_BYTES);
     Random random = new Random(options.seed() - directory);
     WriteOutcome outcome = WriteOutcome.WRITTEN;
     while (outcome != WriteOutcome.NOTHING) {
@@ -203,7 +203,7 @@ final class VolumeFillScenario {
   }
 
   /** Writes a file of the given length, or as much as fits. Retries if the mount dies. */
-  private WriteOutcome write(int mount, long file, long length, TestDataGenerator content)
+  private WriteOutcome write(int mount, long file, long length, BenchDataGenerator content)
       throws IOException {
     for (int tries = 0; ; tries++) {
       mounts.get(mount).awaitAlive();
@@ -247,8 +247,8 @@ final class VolumeFillScenario {
     for (CrashTestMount mount : mounts) {
       mount.dropCaches();
     }
-    List<TestDataGenerator> contents =
-        TestDataGenerator.forThreads(THREADS, options.seed(), PIECE_BYTES);
+    List<BenchDataGenerator> contents =
+        BenchDataGenerator.forThreads(THREADS, options.seed(), PIECE_BYTES);
     workers.processAll(
         THREADS,
         List.copyOf(files.entrySet()),
@@ -256,7 +256,7 @@ final class VolumeFillScenario {
             verify(member % mounts.size(), file.getKey(), file.getValue(), contents.get(member)));
   }
 
-  private void verify(int mount, long file, long length, TestDataGenerator content)
+  private void verify(int mount, long file, long length, BenchDataGenerator content)
       throws IOException {
     byte[] actual;
     try (SyscallFile in = SyscallFile.open(path(mount, file))) {

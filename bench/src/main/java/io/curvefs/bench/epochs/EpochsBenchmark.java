@@ -1,7 +1,7 @@
 package io.curvefs.bench.epochs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cli.bench.PageCache;
+import io.curvefs.cli.bench.KernelPageCacheDropper;
 import io.curvefs.cli.quickstart.TrainingDataset;
 import io.curvefs.cli.quickstart.TrainingDataset.SampleRange;
 import io.curvefs.cli.quickstart.TrainingDatasetFiles;
@@ -31,11 +31,11 @@ public final class EpochsBenchmark {
   /** Seed multiplier that keeps adjacent seeds from producing the same read orders. */
   private static final long EPOCHS_MAX = 1_000;
 
-  private final EpochsOptions options;
+  private final EpochsBenchmarkOptions options;
   private final LocalInstallation installation;
-  private final EpochsCluster cluster;
+  private final EpochBenchmarkCluster cluster;
   private final TrainingDataset dataset;
-  private final EpochsReport report;
+  private final EpochsBenchmarkReport report;
 
   /** A simulated host and the dataset as accessed through its mount. */
   private record ReaderHost(SimulatedHost host, TrainingDatasetFiles copy) {}
@@ -48,16 +48,17 @@ public final class EpochsBenchmark {
    *
    * @param installation an installation with no processes started yet; the caller retains ownership
    */
-  public EpochsBenchmark(EpochsOptions options, LocalInstallation installation) throws IOException {
+  public EpochsBenchmark(EpochsBenchmarkOptions options, LocalInstallation installation)
+      throws IOException {
     this.options = options;
     this.installation = installation;
-    cluster = new EpochsCluster(installation);
+    cluster = new EpochBenchmarkCluster(installation);
     dataset = new TrainingDataset(options.seed(), options.shape());
-    report = new EpochsReport(options, dataset);
+    report = new EpochsBenchmarkReport(options, dataset);
   }
 
   /** Runs all measurements once. */
-  public EpochsReport run() throws IOException {
+  public EpochsBenchmarkReport run() throws IOException {
     installation.logStep("starting S3, metaserver, memcached");
     cluster.start(options, dataset.bytes());
     Map<String, Long> practice = writeAll();
@@ -150,7 +151,7 @@ public final class EpochsBenchmark {
       throws IOException {
     cluster.flushMemcached();
     first.host.makeCold();
-    add(workload, ReadScenario.COLD, read(first, shuffled(parts)));
+    add(workload, EpochCacheScenario.COLD, read(first, shuffled(parts)));
   }
 
   private void measureSecondHost(
@@ -160,7 +161,7 @@ public final class EpochsBenchmark {
     // load.
     warmUp(first.host, parts, "memcached");
     second.host.makeCold();
-    add(workload, ReadScenario.SECOND_HOST, read(second, shuffled(parts)));
+    add(workload, EpochCacheScenario.SECOND_HOST, read(second, shuffled(parts)));
   }
 
   private void measureWarm(
@@ -181,16 +182,16 @@ public final class EpochsBenchmark {
 
   private void warmLocal(EpochWorkload workload, List<SampleRange> parts, TrainingDatasetFiles copy)
       throws IOException {
-    PageCache.dropMany(copy.files());
-    add(workload, ReadScenario.LOCAL_DISK, read(copy, shuffled(parts)));
-    add(workload, ReadScenario.LOCAL_PAGE_CACHE, read(copy, shuffled(parts)));
+    KernelPageCacheDropper.dropMany(copy.files());
+    add(workload, EpochCacheScenario.LOCAL_DISK, read(copy, shuffled(parts)));
+    add(workload, EpochCacheScenario.LOCAL_PAGE_CACHE, read(copy, shuffled(parts)));
   }
 
   private void warmMounted(EpochWorkload workload, List<SampleRange> parts, ReaderHost reader)
       throws IOException {
     reader.host.makeDiskWarm(reader.copy.files());
-    add(workload, ReadScenario.WARM_DISK, read(reader, shuffled(parts)));
-    add(workload, ReadScenario.WARM_PAGE_CACHE, read(reader, shuffled(parts)));
+    add(workload, EpochCacheScenario.WARM_DISK, read(reader, shuffled(parts)));
+    add(workload, EpochCacheScenario.WARM_PAGE_CACHE, read(reader, shuffled(parts)));
   }
 
   private void measureS3Only(
@@ -198,7 +199,7 @@ public final class EpochsBenchmark {
       throws IOException {
     Map<String, Long> some = new TreeMap<>(objects);
     some.values().removeIf(bytes -> !workload.hasObjectOf(bytes));
-    add(workload, ReadScenario.S3_ALONE, store.read(some, nextShuffleSeed()));
+    add(workload, EpochCacheScenario.S3_ALONE, store.read(some, nextShuffleSeed()));
   }
 
   /**
@@ -214,7 +215,7 @@ public final class EpochsBenchmark {
     EpochResult pass = read(first, order);
     installation.run(
         installation.curvefs("warmup", "status", job, "--watch", "--mount", first.host.root()));
-    add(workload, ReadScenario.WARMUP_AHEAD, pass);
+    add(workload, EpochCacheScenario.WARMUP_AHEAD, pass);
   }
 
   /**
@@ -258,7 +259,7 @@ public final class EpochsBenchmark {
     return new EpochResult(read.seconds(), order.size(), bytes, 0, read.wrongBytes());
   }
 
-  private void add(EpochWorkload workload, ReadScenario source, EpochResult pass) {
+  private void add(EpochWorkload workload, EpochCacheScenario source, EpochResult pass) {
     report.add(workload, source, pass);
     installation.logStep(
         "%s: %s: %.0f /s, %s/s, %d S3 GETs"

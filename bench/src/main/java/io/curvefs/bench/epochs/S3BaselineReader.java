@@ -5,7 +5,7 @@ import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
@@ -26,7 +26,7 @@ final class S3BaselineReader implements AutoCloseable {
   private final List<ByteBuffer> buffers;
 
   S3BaselineReader(S3Location bucket, int threads) {
-    this.store = S3ObjectStore.open(bucket, S3Limits.DEFAULTS);
+    this.store = S3ObjectStore.open(bucket, S3ConnectionLimits.DEFAULTS);
     this.threads = threads;
     this.buffers = ParallelRunner.buffers(threads, ChunkLayout.BLOCK_BYTES);
   }

@@ -1,10 +1,10 @@
 package io.curvefs.bench.epochs;
 
-import io.curvefs.cli.bench.MountProbe;
+import io.curvefs.cli.bench.KernelPageCacheDropper;
 import io.curvefs.cli.bench.MountRequestCounts;
-import io.curvefs.cli.bench.PageCache;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountPoint;
+import io.curvefs.cli.bench.MountResourceSampler;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.LocalInstallation;
@@ -22,8 +22,8 @@ final class SimulatedHost implements AutoCloseable {
   private final LocalInstallation installation;
   private final Path root;
   private final Path cache;
-  private final MountHandle mount;
-  private final MountProbe probe;
+  private final MountControlClient mount;
+  private final MountResourceSampler probe;
 
   /**
    * Attaches to a running mount.
@@ -35,8 +35,8 @@ final class SimulatedHost implements AutoCloseable {
     this.root = root;
     this.cache = cache;
     this.installation = installation;
-    this.mount = MountHandle.containing(root);
-    this.probe = new MountProbe(mount);
+    this.mount = MountControlClient.containing(root);
+    this.probe = new MountResourceSampler(mount);
   }
 
   Path root() {
@@ -54,7 +54,7 @@ final class SimulatedHost implements AutoCloseable {
     // The remount changes no options, but makes the kernel drop the mount's unused cache entries.
     // The variable makes mount(8) use the legacy system call, which accepts FUSE's options.
     installation.run("env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "-i", "-o", "remount", root);
-    ChildProcesses.pause(MountProbe.KERNEL_CACHE_EXPIRY_MILLIS);
+    ChildProcesses.pause(MountResourceSampler.KERNEL_CACHE_EXPIRY_MILLIS);
   }
 
   /**
@@ -64,17 +64,17 @@ final class SimulatedHost implements AutoCloseable {
    * @param files files that may have pages in the page cache
    */
   void makeDiskWarm(Collection<Path> files) throws IOException {
-    PageCache.dropMany(files);
+    KernelPageCacheDropper.dropMany(files);
     mount.dropMemory();
-    PageCache.dropMany(DirectoryTrees.files(cache).keySet());
-    ChildProcesses.pause(MountProbe.KERNEL_CACHE_EXPIRY_MILLIS);
+    KernelPageCacheDropper.dropMany(DirectoryTrees.files(cache).keySet());
+    ChildProcesses.pause(MountResourceSampler.KERNEL_CACHE_EXPIRY_MILLIS);
   }
 
   /** Unmounts and waits for the mount process to exit. */
   @Override
   public void close() throws IOException {
     Optional<ProcessHandle> process = ProcessHandle.of(mount.pid());
-    if (!MountPoint.unmount(root)) {
+    if (!MountPointOperations.unmount(root)) {
       throw new IOException(root + " cannot be unmounted: is it in use?");
     }
     if (process.isPresent() && !ProcessExitWaiter.await(process.get(), EXIT_TIMEOUT)) {

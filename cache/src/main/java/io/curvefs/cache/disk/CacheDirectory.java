@@ -8,9 +8,9 @@ import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
 import com.sun.nio.file.ExtendedOpenOption;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -180,11 +180,11 @@ final class CacheDirectory {
   }
 
   /** Returns the shard: 0 to 255 for a block, 256 for a whole-file copy. */
-  static int shardOf(CacheUnit unit) {
-    return unit instanceof BlockId id ? (int) (id.slice() + id.index()) & 0xff : COPIES_SHARD;
+  static int shardOf(DiskCacheEntryId unit) {
+    return unit instanceof SliceBlockId id ? (int) (id.slice() + id.index()) & 0xff : COPIES_SHARD;
   }
 
-  Path pathOf(BlockId id) {
+  Path pathOf(SliceBlockId id) {
     return pathOf(shardOf(id)).resolve(id.toString());
   }
 
@@ -194,15 +194,15 @@ final class CacheDirectory {
   }
 
   /** Parses a block id from a file name; returns null if it is not a block's name. */
-  static @Nullable BlockId parseBlockName(String fileName) {
+  static @Nullable SliceBlockId parseBlockName(String fileName) {
     int first = fileName.indexOf('_');
     int second = fileName.indexOf('_', first + 1);
     if (first < 0 || second < 0) {
       return null;
     }
     try {
-      BlockId id =
-          new BlockId(
+      SliceBlockId id =
+          new SliceBlockId(
               Long.parseLong(fileName, 0, first, 10),
               Integer.parseInt(fileName, first + 1, second, 10),
               Integer.parseInt(fileName, second + 1, fileName.length(), 10));
@@ -213,8 +213,8 @@ final class CacheDirectory {
   }
 
   /** Returns whether the block's file exists and has a valid length. */
-  boolean has(BlockId id) {
-    return BlockFormat.isValidFileLength(id, pathOf(id).toFile().length());
+  boolean has(SliceBlockId id) {
+    return CachedBlockFileFormat.isValidFileLength(id, pathOf(id).toFile().length());
   }
 
   /**
@@ -222,13 +222,13 @@ final class CacheDirectory {
    *
    * @throws NoSuchFileException if there is none
    */
-  BlockFile open(BlockId id) throws IOException {
+  OpenCacheFile open(SliceBlockId id) throws IOException {
     Path path = pathOf(id);
     FileChannel content = FileChannel.open(path, Set.of(READ, NOFOLLOW_LINKS));
     try {
-      boolean plain = BlockFormat.isShort(id) && content.size() == id.length();
+      boolean plain = CachedBlockFileFormat.isShort(id) && content.size() == id.length();
       ByteBuffer tail = plain ? ChecksumXattr.read(path, namespace, id) : null;
-      return new BlockFile(content, 0, tail, plain, false);
+      return new OpenCacheFile(content, 0, tail, plain, false);
     } catch (Throwable e) {
       content.close();
       throw e;
@@ -239,18 +239,20 @@ final class CacheDirectory {
    * Opens a block that is about to be read whole. A large one bypasses the page cache: the kernel
    * caches the file's own pages anyway, and a second copy costs CPU time and memory.
    */
-  BlockFile openWhole(BlockId id) throws IOException {
-    if (!readsDirectly || BlockFormat.isShort(id) || id.length() % BlockReader.ALIGNMENT != 0) {
+  OpenCacheFile openWhole(SliceBlockId id) throws IOException {
+    if (!readsDirectly
+        || CachedBlockFileFormat.isShort(id)
+        || id.length() % CacheFileReader.ALIGNMENT != 0) {
       return open(id);
     }
     try {
       FileChannel content =
           FileChannel.open(pathOf(id), Set.of(READ, NOFOLLOW_LINKS, ExtendedOpenOption.DIRECT));
-      return new BlockFile(content, 0, null, false, true);
+      return new OpenCacheFile(content, 0, null, false, true);
     } catch (NoSuchFileException e) {
       throw e;
     } catch (IOException | UnsupportedOperationException e) {
-      BlockFile buffered = open(id); // throws if the disk itself is failing
+      OpenCacheFile buffered = open(id); // throws if the disk itself is failing
       readsDirectly = false;
       return buffered;
     }
@@ -276,7 +278,7 @@ final class CacheDirectory {
    * Writes the block's file. An existing complete file is kept, with its pin, because blocks are
    * immutable. A failure leaves no files behind.
    */
-  BlockWriteResult write(BlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
+  BlockWriteResult write(SliceBlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
       throws IOException {
     Path shard = pathOf(shardOf(id));
     Path temporary = newTemporary(shard);
@@ -307,9 +309,9 @@ final class CacheDirectory {
   }
 
   /** Writes a block to a file and returns whether the file contains only the content. */
-  private boolean write(Path file, BlockId id, List<ByteBuffer> content, ByteBuffer tail)
+  private boolean write(Path file, SliceBlockId id, List<ByteBuffer> content, ByteBuffer tail)
       throws IOException {
-    if (!BlockFormat.isShort(id)) {
+    if (!CachedBlockFileFormat.isShort(id)) {
       newFile.write(file, content, tail);
       return false;
     }
@@ -322,9 +324,10 @@ final class CacheDirectory {
   }
 
   /** Returns whether the block's file exists and is complete; deletes a torn file. */
-  private boolean keepIfComplete(BlockId id) throws IOException {
+  private boolean keepIfComplete(SliceBlockId id) throws IOException {
     return has(id)
-        || deleteUnless(id, attributes -> BlockFormat.isValidFileLength(id, attributes.size()))
+        || deleteUnless(
+                id, attributes -> CachedBlockFileFormat.isValidFileLength(id, attributes.size()))
             == DeleteOutcome.KEPT;
   }
 
@@ -366,7 +369,7 @@ final class CacheDirectory {
    *
    * @return false if it does not exist or is being deleted
    */
-  boolean pin(BlockId id) throws IOException {
+  boolean pin(SliceBlockId id) throws IOException {
     try {
       makePinned(pathOf(id));
     } catch (NoSuchFileException e) {
@@ -399,7 +402,7 @@ final class CacheDirectory {
   }
 
   /** Returns whether the block's file exists and is pinned, by this or another process. */
-  boolean isPinned(BlockId id) throws IOException {
+  boolean isPinned(SliceBlockId id) throws IOException {
     return isPinned(pathOf(id));
   }
 
@@ -423,11 +426,11 @@ final class CacheDirectory {
    * Deletes a unit unless any process has pinned it. For a block, this is also safe against a
    * concurrent pin.
    */
-  DeleteOutcome deleteUnpinned(CacheUnit unit) throws IOException {
-    if (unit instanceof BlockId id) {
+  DeleteOutcome deleteUnpinned(DiskCacheEntryId unit) throws IOException {
+    if (unit instanceof SliceBlockId id) {
       return isPinned(id) ? DeleteOutcome.KEPT : deleteUnless(id, CacheDirectory::isPinned);
     }
-    WholeFileId file = (WholeFileId) unit;
+    FileContentVersionId file = (FileContentVersionId) unit;
     WholeFileCopy copy = copies.find(file);
     if (copy != null && copy.isPinned()) {
       return DeleteOutcome.KEPT;
@@ -439,7 +442,7 @@ final class CacheDirectory {
    * Renames the file to a private name, where it can no longer be pinned, then restores it if
    * {@code keep} matches and deletes it otherwise.
    */
-  private DeleteOutcome deleteUnless(BlockId id, Predicate<PosixFileAttributes> keep)
+  private DeleteOutcome deleteUnless(SliceBlockId id, Predicate<PosixFileAttributes> keep)
       throws IOException {
     Path path = pathOf(id);
     Path aside = newTemporary(pathOf(shardOf(id)));
@@ -463,7 +466,7 @@ final class CacheDirectory {
     return deleted ? DeleteOutcome.DELETED : DeleteOutcome.KEPT;
   }
 
-  private void restore(BlockId id, Path aside, boolean pinned) throws IOException {
+  private void restore(SliceBlockId id, Path aside, boolean pinned) throws IOException {
     try {
       for (int attempt = 0; attempt < RESTORE_ATTEMPTS_MAX; attempt++) {
         try {
@@ -481,7 +484,7 @@ final class CacheDirectory {
   }
 
   /** Deletes the block's file; returns whether it existed. */
-  boolean delete(BlockId id) throws IOException {
+  boolean delete(SliceBlockId id) throws IOException {
     return Files.deleteIfExists(pathOf(id));
   }
 

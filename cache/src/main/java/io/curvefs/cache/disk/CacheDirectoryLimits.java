@@ -1,8 +1,8 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheUnit;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -23,7 +23,7 @@ final class CacheDirectoryLimits {
   private static final int OTHERS_MAX = 16;
 
   private final CacheDirectory directory;
-  private final DiskIndex index;
+  private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
   private final DiskHeadroom freeSpace;
   private final long ownBytesMax;
@@ -48,7 +48,7 @@ final class CacheDirectoryLimits {
   CacheDirectoryLimits(
       DiskTierOptions options,
       CacheDirectory directory,
-      DiskIndex index,
+      DiskCacheIndex index,
       DiskHangDetector hangDetector,
       DiskHeadroom freeSpace) {
     this.directory = directory;
@@ -86,9 +86,9 @@ final class CacheDirectoryLimits {
   }
 
   /** Records a write for {@link #isScanDue}. */
-  void recordWrite(CacheUnit unit) {
-    bytesSinceScan.addAndGet(DiskIndex.chargedBytes(unit));
-    filesSinceScan.addAndGet(DiskIndex.weight(unit));
+  void recordWrite(DiskCacheEntryId unit) {
+    bytesSinceScan.addAndGet(DiskCacheIndex.chargedBytes(unit));
+    filesSinceScan.addAndGet(DiskCacheIndex.weight(unit));
   }
 
   /** Returns the current size limit. Space that is reserved but not yet written counts as used. */
@@ -122,23 +122,23 @@ final class CacheDirectoryLimits {
   }
 
   /** Returns whether the disk lacks space for the unit, which does not count as a disk fault. */
-  boolean isFull(CacheUnit id) {
+  boolean isFull(DiskCacheEntryId id) {
     try {
-      return spareBytes() < DiskIndex.chargedBytes(id);
+      return spareBytes() < DiskCacheIndex.chargedBytes(id);
     } catch (IOException e) {
       return false;
     }
   }
 
   /** Returns a message that explains why a block does not fit. */
-  String fullMessage(BlockId id) {
+  String fullMessage(SliceBlockId id) {
     String giveUp = ", or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
     int filesMax = filesMax();
     if (index.heldFiles() >= filesMax) {
       return "%s is full: all of its %s files are pinned or being warmed; mount with a larger cache_files%s"
           .formatted(directory.root(), filesMax, giveUp);
     }
-    if (index.heldBytes() + DiskIndex.chargedBytes(id) > share()) {
+    if (index.heldBytes() + DiskCacheIndex.chargedBytes(id) > share()) {
       return "%s is full: of its %s bytes, %s are pinned or being warmed; mount with a larger cache_size%s"
           .formatted(directory.root(), share(), index.heldBytes(), giveUp);
     }
@@ -148,7 +148,7 @@ final class CacheDirectoryLimits {
   /**
    * Returns the exception to throw for a failed write; a full disk is not reported as a disk fault.
    */
-  IOException translateWriteFailure(BlockId id, IOException failure) {
+  IOException translateWriteFailure(SliceBlockId id, IOException failure) {
     return isFull(id) ? new CacheFullException(diskFullMessage()) : failure;
   }
 

@@ -3,8 +3,8 @@ package io.curvefs.cache.disk;
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
@@ -38,7 +38,7 @@ final class CacheDirectoryScanner {
   private static final long SETTLED_MILLIS = 1_000;
 
   private final CacheDirectory directory;
-  private final DiskIndex index;
+  private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
   private final InstantSource clock;
 
@@ -51,7 +51,7 @@ final class CacheDirectoryScanner {
 
   CacheDirectoryScanner(
       CacheDirectory directory,
-      DiskIndex index,
+      DiskCacheIndex index,
       DiskHangDetector hangDetector,
       InstantSource clock) {
     this.directory = directory;
@@ -67,7 +67,7 @@ final class CacheDirectoryScanner {
    * @throws IOException if the directory cannot be listed; the next scan then starts over
    */
   synchronized void scan(long nowMillis) throws IOException {
-    List<DiskIndex.ScannedFile> found = new ArrayList<>();
+    List<DiskCacheIndex.ScannedFile> found = new ArrayList<>();
     Set<Integer> scannedShards = new HashSet<>();
     Map<Integer, FileTime> settled = new HashMap<>();
     Instant abandonedBefore = clock.instant().minus(TEMPORARY_AGE_MAX);
@@ -95,22 +95,22 @@ final class CacheDirectoryScanner {
       scannedShards.forEach(index::removeUnseen);
       index.addWrittenByOthers(found);
     } else {
-      found.sort(Comparator.comparingLong(DiskIndex.ScannedFile::modifiedMillis).reversed());
+      found.sort(Comparator.comparingLong(DiskCacheIndex.ScannedFile::modifiedMillis).reversed());
       index.addPreexisting(found);
     }
     shardMtimes.putAll(settled);
     complete = true;
   }
 
-  private void scanCopies(Instant abandonedBefore, List<DiskIndex.ScannedFile> found)
+  private void scanCopies(Instant abandonedBefore, List<DiskCacheIndex.ScannedFile> found)
       throws IOException {
     WholeFileCopyRegistry copies = directory.copies();
     // copies created after this point may be missing from the listing
     List<WholeFileCopy> known = copies.all();
-    Set<WholeFileId> there = new HashSet<>();
+    Set<FileContentVersionId> there = new HashSet<>();
     for (Path path : hangDetector.call(() -> CacheDirectory.filesOf(copies.root()))) {
       String name = path.getFileName().toString();
-      WholeFileId file = WholeFileCopyRegistry.parseName(name);
+      FileContentVersionId file = WholeFileCopyRegistry.parseName(name);
       if (file == null) {
         if (name.endsWith(CacheDirectory.TEMPORARY_SUFFIX)
             && changedAt(path).toInstant().isBefore(abandonedBefore)) {
@@ -126,7 +126,8 @@ final class CacheDirectoryScanner {
       }
       WholeFileCopy copy = copies.find(file);
       if (!index.markSeen(file) && copy != null) {
-        found.add(new DiskIndex.ScannedFile(file, copy.isPinned(), changedAt(path).toMillis()));
+        found.add(
+            new DiskCacheIndex.ScannedFile(file, copy.isPinned(), changedAt(path).toMillis()));
       }
     }
     known.stream().filter(copy -> !there.contains(copy.file())).forEach(copies::unregister);
@@ -140,10 +141,10 @@ final class CacheDirectoryScanner {
     }
   }
 
-  private void visit(Path file, Instant abandonedBefore, List<DiskIndex.ScannedFile> found)
+  private void visit(Path file, Instant abandonedBefore, List<DiskCacheIndex.ScannedFile> found)
       throws IOException {
     String name = file.getFileName().toString();
-    BlockId id = CacheDirectory.parseBlockName(name);
+    SliceBlockId id = CacheDirectory.parseBlockName(name);
     boolean isOurs = id != null || name.endsWith(CacheDirectory.TEMPORARY_SUFFIX);
     if (!isOurs || (id != null && index.markSeen(id))) {
       return;
@@ -156,9 +157,9 @@ final class CacheDirectoryScanner {
         if (is.lastModifiedTime().toInstant().isBefore(abandonedBefore)) {
           hangDetector.call(() -> Files.deleteIfExists(file));
         }
-      } else if (BlockFormat.isValidFileLength(id, is.size())) {
+      } else if (CachedBlockFileFormat.isValidFileLength(id, is.size())) {
         found.add(
-            new DiskIndex.ScannedFile(
+            new DiskCacheIndex.ScannedFile(
                 id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis()));
       } else {
         hangDetector.call(() -> Files.deleteIfExists(file));

@@ -1,8 +1,8 @@
 package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
@@ -74,12 +74,12 @@ final class CacheDirectorySet implements AutoCloseable {
      * @throws FileSystemException if its disk fails
      * @throws IOException with a user-facing message, if it must not be used
      */
-    CacheDirectoryStore open(Path directory) throws IOException;
+    DiskCacheDirectory open(Path directory) throws IOException;
   }
 
   private record OpenCacheDirectories(
-      RendezvousHash placement, List<Path> directories, List<CacheDirectoryStore> stores) {
-    OpenCacheDirectories with(Path directory, CacheDirectoryStore store) {
+      RendezvousHash placement, List<Path> directories, List<DiskCacheDirectory> stores) {
+    OpenCacheDirectories with(Path directory, DiskCacheDirectory store) {
       List<Path> more = Stream.concat(directories.stream(), Stream.of(directory)).toList();
       return new OpenCacheDirectories(
           new RendezvousHash(more),
@@ -124,7 +124,7 @@ final class CacheDirectorySet implements AutoCloseable {
     boolean complete = stores.openMissing();
     stores.start();
     if (!complete) {
-      stores.retryThread = DaemonThreads.daemon("curvefs-cache-retry", stores::retry);
+      stores.retryThread = AbandonableCallRunner.daemon("curvefs-cache-retry", stores::retry);
       stores.retryThread.start();
     }
     return stores;
@@ -139,7 +139,7 @@ final class CacheDirectorySet implements AutoCloseable {
       }
     }
     started = true;
-    all().forEach(CacheDirectoryStore::start);
+    all().forEach(DiskCacheDirectory::start);
   }
 
   /** Returns whether the failure is a disk error rather than an unsuitable directory. */
@@ -206,7 +206,7 @@ final class CacheDirectorySet implements AutoCloseable {
           state.attempts.removeIf(CompletableFuture::isDone);
           if (state.attempts.size() < DiskHangDetector.PROBES_MAX) {
             CompletableFuture<Boolean> attempt =
-                DaemonThreads.start("curvefs-cache-open", () -> open(directory));
+                AbandonableCallRunner.start("curvefs-cache-open", () -> open(directory));
             state.attempts.add(attempt);
             begun.put(directory, attempt);
           }
@@ -249,7 +249,7 @@ final class CacheDirectorySet implements AutoCloseable {
     return attempt.isDone();
   }
 
-  private synchronized void add(Path directory, CacheDirectoryStore store) {
+  private synchronized void add(Path directory, DiskCacheDirectory store) {
     if (closed || missing.remove(directory) == null) { // or another attempt succeeded first
       store.close();
       return;
@@ -279,12 +279,12 @@ final class CacheDirectorySet implements AutoCloseable {
   }
 
   /** Returns the open stores. */
-  List<CacheDirectoryStore> all() {
+  List<DiskCacheDirectory> all() {
     return opened.stores;
   }
 
   /** Returns the open stores in the block's {@link RendezvousHash} order. */
-  List<CacheDirectoryStore> ranked(BlockId id) {
+  List<DiskCacheDirectory> ranked(SliceBlockId id) {
     OpenCacheDirectories now = opened;
     return now.stores.size() < 2
         ? now.stores
@@ -303,7 +303,7 @@ final class CacheDirectorySet implements AutoCloseable {
     List<CompletableFuture<Boolean>> ends =
         all().stream().map(CacheDirectorySet::closeAsync).toList();
     try {
-      DaemonThreads.await(
+      AbandonableCallRunner.await(
           "one of " + opened.directories,
           CompletableFuture.allOf(ends.toArray(CompletableFuture<?>[]::new)),
           CLOSE_TIMEOUT);
@@ -316,8 +316,8 @@ final class CacheDirectorySet implements AutoCloseable {
    * Closes a store on a separate thread, because interrupting a thread that is in disk I/O blocks
    * until the disk responds.
    */
-  private static CompletableFuture<Boolean> closeAsync(CacheDirectoryStore store) {
-    return DaemonThreads.start(
+  private static CompletableFuture<Boolean> closeAsync(DiskCacheDirectory store) {
+    return AbandonableCallRunner.start(
         "curvefs-cache-end",
         () -> {
           store.close();

@@ -1,11 +1,11 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.TierCounters;
+import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -32,11 +32,11 @@ final class CacheFileWriter {
   private static final int LOCK_ATTEMPTS = 24;
 
   private final CacheDirectory directory;
-  private final DiskIndex index;
+  private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
   private final CacheDirectoryLimits limits;
   private final UUID namespace;
-  private final TierCounters counters;
+  private final CacheTierCounters counters;
 
   /**
    * Held shared while a file is written or deleted, and exclusively while all files are deleted.
@@ -49,10 +49,10 @@ final class CacheFileWriter {
   CacheFileWriter(
       DiskTierOptions options,
       CacheDirectory directory,
-      DiskIndex index,
+      DiskCacheIndex index,
       DiskHangDetector hangDetector,
       CacheDirectoryLimits limits,
-      TierCounters counters) {
+      CacheTierCounters counters) {
     this.counters = counters;
     this.directory = directory;
     this.index = index;
@@ -67,7 +67,7 @@ final class CacheFileWriter {
    * @throws CacheFullException if no space is reserved for the block and only held blocks remain to
    *     be evicted
    */
-  void requireSpace(BlockId id) throws IOException {
+  void requireSpace(SliceBlockId id) throws IOException {
     if (directory.copies().copyExpecting(id) == null
         && !index.canFit(id, limits.limit(), limits.filesMax())) {
       throw new CacheFullException(limits.fullMessage(id));
@@ -96,7 +96,7 @@ final class CacheFileWriter {
    * @param offeredIn the generation in which the block was offered
    * @return whether the block is now cached
    */
-  boolean write(BlockId id, PagedBytes content, long offeredIn) throws IOException {
+  boolean write(SliceBlockId id, PagedBytes content, long offeredIn) throws IOException {
     return withSharedLock(() -> offeredIn == generation && put(id, content, null));
   }
 
@@ -105,13 +105,13 @@ final class CacheFileWriter {
    *
    * @throws CacheFullException if only held blocks remain to be evicted
    */
-  void writeHeld(BlockId id, PagedBytes content, WarmupHold hold) throws IOException {
+  void writeHeld(SliceBlockId id, PagedBytes content, WarmupHold hold) throws IOException {
     if (!withSharedLock(() -> put(id, content, hold))) {
       throw new CacheFullException(limits.fullMessage(id));
     }
   }
 
-  private boolean put(BlockId id, PagedBytes content, @Nullable WarmupHold hold)
+  private boolean put(SliceBlockId id, PagedBytes content, @Nullable WarmupHold hold)
       throws IOException {
     WholeFileCopy copy = directory.copies().copyExpecting(id);
     if (copy != null && putInto(copy, id, content, hold)) {
@@ -133,7 +133,7 @@ final class CacheFileWriter {
    * @return false if the copy is gone, is about to be deleted, or must be rebuilt
    */
   private boolean putInto(
-      WholeFileCopy copy, BlockId id, PagedBytes content, @Nullable WarmupHold hold)
+      WholeFileCopy copy, SliceBlockId id, PagedBytes content, @Nullable WarmupHold hold)
       throws IOException {
     if (hold != null && !holdCopy(copy, hold)) {
       return false;
@@ -141,7 +141,7 @@ final class CacheFileWriter {
     try {
       if (!copy.has(id)) {
         List<ByteBuffer> bytes = content.buffers();
-        ByteBuffer tail = BlockFormat.tail(namespace, id, bytes);
+        ByteBuffer tail = CachedBlockFileFormat.tail(namespace, id, bytes);
         hangDetector.run(id, () -> copy.write(id, bytes, tail));
       }
       if (copy.isReadyToComplete() && copy.isVerified()) {
@@ -182,13 +182,13 @@ final class CacheFileWriter {
   }
 
   /** Returns whether the block is cached and pinned, by this or another process. */
-  boolean isPinned(BlockId id) throws IOException {
+  boolean isPinned(SliceBlockId id) throws IOException {
     WholeFileCopy copy = directory.copies().copyContaining(id);
     return hangDetector.call(id, () -> copy == null ? directory.isPinned(id) : copy.isPinned());
   }
 
   /** Pins a block that is believed to be cached; returns false if it is not. */
-  boolean pin(BlockId id) throws IOException {
+  boolean pin(SliceBlockId id) throws IOException {
     WholeFileCopy copy = directory.copies().copyContaining(id);
     if (copy != null) {
       pin(copy);
@@ -223,7 +223,8 @@ final class CacheFileWriter {
    * @param force whether to bypass the admission policy and evict anything that is not held
    * @return whether the file is cached whole
    */
-  boolean cacheWholeFile(WholeFileId file, long offset, List<BlockId> blocks, boolean force)
+  boolean cacheWholeFile(
+      FileContentVersionId file, long offset, List<SliceBlockId> blocks, boolean force)
       throws IOException {
     return withSharedLock(
         () -> {
@@ -236,7 +237,8 @@ final class CacheFileWriter {
   }
 
   /** Returns the file's copy, creating it if needed, or null if there is no space. */
-  private @Nullable WholeFileCopy findOrCreate(WholeFileId file, boolean force) throws IOException {
+  private @Nullable WholeFileCopy findOrCreate(FileContentVersionId file, boolean force)
+      throws IOException {
     WholeFileCopy known = directory.copies().find(file);
     if (known != null && stillExists(known)) {
       return known;
@@ -248,7 +250,7 @@ final class CacheFileWriter {
     };
   }
 
-  private WholeFileCopy createClaimed(WholeFileId file) throws IOException {
+  private WholeFileCopy createClaimed(FileContentVersionId file) throws IOException {
     WholeFileCopy copy;
     try {
       copy = hangDetector.call(() -> directory.copies().create(file));
@@ -261,8 +263,9 @@ final class CacheFileWriter {
     return copy;
   }
 
-  private void expect(WholeFileCopy copy, long offset, List<BlockId> blocks) throws IOException {
-    for (BlockId id : copy.replacedBy(offset, blocks)) {
+  private void expect(WholeFileCopy copy, long offset, List<SliceBlockId> blocks)
+      throws IOException {
+    for (SliceBlockId id : copy.replacedBy(offset, blocks)) {
       hangDetector.run(id, () -> copy.remove(id));
     }
     directory.copies().expect(copy, offset, blocks);
@@ -279,12 +282,12 @@ final class CacheFileWriter {
     }
   }
 
-  private void writeClaimed(BlockId id, PagedBytes content, @Nullable WarmupHold hold)
+  private void writeClaimed(SliceBlockId id, PagedBytes content, @Nullable WarmupHold hold)
       throws IOException {
     CacheDirectory.BlockWriteResult written = null;
     try {
       List<ByteBuffer> bytes = content.buffers();
-      ByteBuffer tail = BlockFormat.tail(namespace, id, bytes);
+      ByteBuffer tail = CachedBlockFileFormat.tail(namespace, id, bytes);
       boolean toBePinned = hold != null && hold.pinned();
       written = hangDetector.call(id, () -> directory.write(id, bytes, tail, toBePinned));
     } catch (IOException e) {
@@ -309,24 +312,25 @@ final class CacheFileWriter {
    * Reserves space, evicting as needed. The limit is computed only once, so that a disk that frees
    * space lazily does not cause the whole cache to be evicted.
    */
-  private DiskIndex.SpaceClaimResult reserveSpace(CacheUnit id, boolean force) throws IOException {
+  private DiskCacheIndex.SpaceClaimResult reserveSpace(DiskCacheEntryId id, boolean force)
+      throws IOException {
     long limit = limits.limit();
     boolean evicted = false;
-    DiskIndex.SpaceClaimResult claim = index.claim(id, limit, limits.filesMax(), force);
-    while (claim == DiskIndex.SpaceClaimResult.EVICT_FIRST && evictNext()) {
+    DiskCacheIndex.SpaceClaimResult claim = index.claim(id, limit, limits.filesMax(), force);
+    while (claim == DiskCacheIndex.SpaceClaimResult.EVICT_FIRST && evictNext()) {
       evicted = true;
       claim = index.claim(id, limit, limits.filesMax(), force);
     }
-    if (claim == DiskIndex.SpaceClaimResult.GRANTED && evicted && limits.isFull(id)) {
+    if (claim == DiskCacheIndex.SpaceClaimResult.GRANTED && evicted && limits.isFull(id)) {
       index.unclaim(id);
-      return DiskIndex.SpaceClaimResult.REFUSED;
+      return DiskCacheIndex.SpaceClaimResult.REFUSED;
     }
     return claim;
   }
 
   /** Evicts the next victim; returns false if there is none. */
   private boolean evictNext() throws IOException {
-    CacheUnit next = index.takeVictim();
+    DiskCacheEntryId next = index.takeVictim();
     if (next == null) {
       return false;
     }
@@ -364,7 +368,7 @@ final class CacheFileWriter {
   }
 
   /** Deletes the block even if it is held; returns whether it was cached. */
-  boolean evict(BlockId id) throws IOException {
+  boolean evict(SliceBlockId id) throws IOException {
     return withSharedLock(
         () -> {
           WholeFileCopy copy = directory.copies().copyContaining(id);
@@ -374,7 +378,7 @@ final class CacheFileWriter {
   }
 
   /** Deletes a block's own file; returns whether it existed. */
-  private boolean delete(BlockId id) throws IOException {
+  private boolean delete(SliceBlockId id) throws IOException {
     index.beginDeletion(id);
     boolean stays = true;
     try {
@@ -387,7 +391,7 @@ final class CacheFileWriter {
   }
 
   /** Removes a block from a whole-file copy, and deletes the copy with its last block. */
-  private boolean removeFromCopy(WholeFileCopy copy, BlockId id) throws IOException {
+  private boolean removeFromCopy(WholeFileCopy copy, SliceBlockId id) throws IOException {
     index.beginDeletion(copy.file());
     boolean stays = true;
     try {
@@ -411,7 +415,7 @@ final class CacheFileWriter {
    *
    * @return false if it is not cached or is about to be deleted
    */
-  boolean hold(BlockId id, WarmupHold hold) throws IOException {
+  boolean hold(SliceBlockId id, WarmupHold hold) throws IOException {
     if (!deleteAllLock.readLock().tryLock()) {
       return false;
     }
@@ -422,7 +426,7 @@ final class CacheFileWriter {
     }
   }
 
-  private boolean holdKnown(BlockId id, WarmupHold hold) throws IOException {
+  private boolean holdKnown(SliceBlockId id, WarmupHold hold) throws IOException {
     WholeFileCopy copy = directory.copies().copyContaining(id);
     if (copy != null && holdCopy(copy, hold) && copy.has(id)) {
       return true;
@@ -451,11 +455,11 @@ final class CacheFileWriter {
       generation++;
       index.clear();
       for (int shard = 0; shard < CacheDirectoryScanner.SHARDS; shard++) {
-        for (BlockId id : listIds(directory.pathOf(shard), CacheDirectory::parseBlockName)) {
+        for (SliceBlockId id : listIds(directory.pathOf(shard), CacheDirectory::parseBlockName)) {
           hangDetector.call(id, () -> directory.delete(id));
         }
       }
-      for (WholeFileId file :
+      for (FileContentVersionId file :
           listIds(directory.copies().root(), WholeFileCopyRegistry::parseName)) {
         hangDetector.call(() -> directory.copies().delete(file));
       }
@@ -504,12 +508,13 @@ final class CacheFileWriter {
   long unpinAll() throws IOException {
     long bytes = 0;
     for (int shard = 0; shard < CacheDirectoryScanner.SHARDS; shard++) {
-      for (BlockId id : listIds(directory.pathOf(shard), CacheDirectory::parseBlockName)) {
+      for (SliceBlockId id : listIds(directory.pathOf(shard), CacheDirectory::parseBlockName)) {
         boolean was = hangDetector.call(id, () -> CacheDirectory.unpin(directory.pathOf(id)));
         bytes += index.markUnpinned(id) || was ? id.length() : 0;
       }
     }
-    for (WholeFileId file : listIds(directory.copies().root(), WholeFileCopyRegistry::parseName)) {
+    for (FileContentVersionId file :
+        listIds(directory.copies().root(), WholeFileCopyRegistry::parseName)) {
       boolean was = hangDetector.call(() -> directory.copies().unpin(file));
       bytes += index.markUnpinned(file) || was ? file.length() : 0;
     }

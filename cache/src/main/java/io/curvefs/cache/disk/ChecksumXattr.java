@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -11,7 +11,8 @@ import java.nio.file.attribute.UserDefinedFileAttributeView;
 import java.util.UUID;
 
 /**
- * Stores the tail of a short block in an extended attribute of its file, see {@link BlockFormat}.
+ * Stores the tail of a short block in an extended attribute of its file, see {@link
+ * CachedBlockFileFormat}.
  */
 final class ChecksumXattr {
   private ChecksumXattr() {}
@@ -24,9 +25,10 @@ final class ChecksumXattr {
    * Writes the attribute; returns false if the file system does not support xattrs or has no space
    * for it.
    */
-  static boolean write(Path file, BlockId id, ByteBuffer tail) {
+  static boolean write(Path file, SliceBlockId id, ByteBuffer tail) {
     try {
-      attributes(file).write(BlockFormat.ATTRIBUTE, BlockFormat.attribute(id, tail));
+      attributes(file)
+          .write(CachedBlockFileFormat.ATTRIBUTE, CachedBlockFileFormat.attribute(id, tail));
       return true;
     } catch (IOException | UnsupportedOperationException e) {
       return false;
@@ -38,17 +40,17 @@ final class ChecksumXattr {
    *
    * @throws CorruptBlockException if the attribute is missing or belongs to another block
    */
-  static ByteBuffer read(Path file, UUID namespace, BlockId id) throws IOException {
+  static ByteBuffer read(Path file, UUID namespace, SliceBlockId id) throws IOException {
     UserDefinedFileAttributeView attributes = attributes(file);
-    ByteBuffer attribute = ByteBuffer.allocate(BlockFormat.attributeBytes(id));
+    ByteBuffer attribute = ByteBuffer.allocate(CachedBlockFileFormat.attributeBytes(id));
     try {
-      attributes.read(BlockFormat.ATTRIBUTE, attribute);
+      attributes.read(CachedBlockFileFormat.ATTRIBUTE, attribute);
     } catch (IOException e) {
-      if (attributes.list().contains(BlockFormat.ATTRIBUTE)
-          && attributes.size(BlockFormat.ATTRIBUTE) == attribute.capacity()) {
+      if (attributes.list().contains(CachedBlockFileFormat.ATTRIBUTE)
+          && attributes.size(CachedBlockFileFormat.ATTRIBUTE) == attribute.capacity()) {
         throw e; // the attribute is valid, so the disk is failing
       }
     }
-    return BlockFormat.tailOf(namespace, id, attribute.flip());
+    return CachedBlockFileFormat.tailOf(namespace, id, attribute.flip());
   }
 }

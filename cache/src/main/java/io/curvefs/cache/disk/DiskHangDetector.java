@@ -1,8 +1,8 @@
 package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -67,7 +67,7 @@ final class DiskHangDetector {
   }
 
   private static final class InFlightOperation {
-    final @Nullable BlockId id;
+    final @Nullable SliceBlockId id;
     final long beganAt;
     final Thread thread = Thread.currentThread();
 
@@ -77,7 +77,7 @@ final class DiskHangDetector {
      */
     boolean markedHung;
 
-    InFlightOperation(@Nullable BlockId id, long beganAt) {
+    InFlightOperation(@Nullable SliceBlockId id, long beganAt) {
       this.id = id;
       this.beganAt = beganAt;
     }
@@ -108,7 +108,7 @@ final class DiskHangDetector {
    * Runs and monitors an operation on a block's file; {@code id} is null if it concerns no
    * particular block.
    */
-  <T, E extends Exception> T call(@Nullable BlockId id, DiskCall<T, E> diskCall) throws E {
+  <T, E extends Exception> T call(@Nullable SliceBlockId id, DiskCall<T, E> diskCall) throws E {
     InFlightOperation operation = new InFlightOperation(id, nanoTime.getAsLong());
     inFlight.add(operation);
     try {
@@ -119,7 +119,7 @@ final class DiskHangDetector {
   }
 
   /** Like {@link #call}, without a result. */
-  <E extends Exception> void run(@Nullable BlockId id, DiskAction<E> step) throws E {
+  <E extends Exception> void run(@Nullable SliceBlockId id, DiskAction<E> step) throws E {
     call(
         id,
         () -> {
@@ -146,7 +146,7 @@ final class DiskHangDetector {
    * Returns whether the block's file must be avoided, which includes the case that a thread is
    * still hung on it although the disk has recovered. One file thus blocks at most one thread.
    */
-  boolean isHanging(BlockId id) {
+  boolean isHanging(SliceBlockId id) {
     return isHanging() || (someStuck && anyTooLong(operation -> id.equals(operation.id)));
   }
 
@@ -214,7 +214,7 @@ final class DiskHangDetector {
     }
     probedAt = now;
     try {
-      DaemonThreads.daemon("curvefs-cache-probe", this::probe).start();
+      AbandonableCallRunner.daemon("curvefs-cache-probe", this::probe).start();
       probes++;
     } catch (OutOfMemoryError e) { // cannot start a thread; retry later
       log.debug("cannot start a thread to probe {}", diskName, e);

@@ -1,14 +1,14 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.CacheUnit;
+import io.curvefs.cache.DiskCacheEntryId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The entry of a block or whole-file copy in a {@link DiskIndex}, and its node in the LRU queue.
- * Guarded by the index.
+ * The entry of a block or whole-file copy in a {@link DiskCacheIndex}, and its node in the LRU
+ * queue. Guarded by the index.
  */
 final class DiskIndexEntry {
-  final @Nullable CacheUnit id;
+  final @Nullable DiskCacheEntryId id;
   long lastUse;
   int holds;
   boolean pinned;
@@ -26,11 +26,11 @@ final class DiskIndexEntry {
 
   DiskIndexEntry older = this;
 
-  DiskIndexEntry(@Nullable CacheUnit id) {
+  DiskIndexEntry(@Nullable DiskCacheEntryId id) {
     this.id = id;
   }
 
-  CacheUnit id() {
+  DiskCacheEntryId id() {
     if (id == null) {
       throw new IllegalStateException("the ends of the queue are no block");
     }

@@ -1,14 +1,14 @@
 package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.TierCounters;
+import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -50,7 +50,7 @@ public final class DiskTier implements AutoCloseable {
   private final InstantSource clock;
   private final Instant openedAt;
 
-  private final TierCounters counters;
+  private final CacheTierCounters counters;
 
   /** Provides the free space of the disk that holds a directory. */
   @FunctionalInterface
@@ -58,7 +58,7 @@ public final class DiskTier implements AutoCloseable {
     DiskHeadroom of(Path directory) throws IOException;
   }
 
-  private DiskTier(CacheDirectorySet stores, TierCounters counters, InstantSource clock) {
+  private DiskTier(CacheDirectorySet stores, CacheTierCounters counters, InstantSource clock) {
     this.stores = stores;
     this.counters = counters;
     this.clock = clock;
@@ -98,7 +98,7 @@ public final class DiskTier implements AutoCloseable {
       LongSupplier nanoTime,
       FreeSpaceProvider freeSpaces)
       throws IOException {
-    TierCounters counters = new TierCounters();
+    CacheTierCounters counters = new CacheTierCounters();
     CacheDirectorySet stores =
         CacheDirectorySet.open(
             options.directories(),
@@ -108,7 +108,7 @@ public final class DiskTier implements AutoCloseable {
             path -> {
               CacheDirectory directory = CacheDirectory.open(path, options.namespace());
               DiskHeadroom freeSpace = freeSpaces.of(directory.root());
-              return new CacheDirectoryStore(
+              return new DiskCacheDirectory(
                   options, directory, pool, clock, nanoTime, freeSpace, counters);
             });
     return new DiskTier(stores, counters, clock);
@@ -133,9 +133,9 @@ public final class DiskTier implements AutoCloseable {
    * Returns the directories in order of preference for the block: first the one with a whole-file
    * copy that expects it, then {@link RendezvousHash} order.
    */
-  private List<CacheDirectoryStore> ranked(BlockId id) {
-    List<CacheDirectoryStore> ranked = stores.ranked(id);
-    for (CacheDirectoryStore store : stores.all()) {
+  private List<DiskCacheDirectory> ranked(SliceBlockId id) {
+    List<DiskCacheDirectory> ranked = stores.ranked(id);
+    for (DiskCacheDirectory store : stores.all()) {
       if (ranked.size() > 1 && store.expects(id)) {
         ranked = new ArrayList<>(ranked);
         ranked.remove(store);
@@ -155,14 +155,14 @@ public final class DiskTier implements AutoCloseable {
    */
   @CanIgnoreReturnValue
   public boolean cacheWholeFile(
-      WholeFileId file, long offset, List<BlockId> blocks, boolean force) {
-    if (file.length() < WholeFileId.BYTES_MIN || blocks.isEmpty()) {
+      FileContentVersionId file, long offset, List<SliceBlockId> blocks, boolean force) {
+    if (file.length() < FileContentVersionId.BYTES_MIN || blocks.isEmpty()) {
       return false;
     }
-    List<CacheDirectoryStore> ranked =
+    List<DiskCacheDirectory> ranked =
         new ArrayList<>(stores.all().stream().filter(s -> s.hasCopyOf(file)).toList());
-    ranked.addAll(stores.ranked(new BlockId(file.id(), 0, 1)));
-    for (CacheDirectoryStore store : ranked) {
+    ranked.addAll(stores.ranked(new SliceBlockId(file.id(), 0, 1)));
+    for (DiskCacheDirectory store : ranked) {
       if (store.cacheWholeFile(file, offset, blocks, force)) {
         return true;
       }
@@ -176,9 +176,9 @@ public final class DiskTier implements AutoCloseable {
    *
    * @throws IOException on failure; the remaining blocks stay where they are
    */
-  public void moveIntoCopies(List<BlockId> blocks) throws IOException {
-    for (BlockId id : blocks) {
-      CacheDirectoryStore keeper = storeLacking(id);
+  public void moveIntoCopies(List<SliceBlockId> blocks) throws IOException {
+    for (SliceBlockId id : blocks) {
+      DiskCacheDirectory keeper = storeLacking(id);
       if (keeper != null) {
         moveInto(keeper, id, content -> keeper.write(id, content));
       }
@@ -186,8 +186,8 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Returns the directory whose whole-file copy lacks the block, or null. */
-  private @Nullable CacheDirectoryStore storeLacking(BlockId id) {
-    for (CacheDirectoryStore store : stores.all()) {
+  private @Nullable DiskCacheDirectory storeLacking(SliceBlockId id) {
+    for (DiskCacheDirectory store : stores.all()) {
       if (store.copyLacks(id)) {
         return store;
       }
@@ -201,7 +201,7 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Moves the block into a whole-file copy; returns false if it was not cached. */
-  private boolean moveInto(CacheDirectoryStore keeper, BlockId id, BlockStoreAction storing)
+  private boolean moveInto(DiskCacheDirectory keeper, SliceBlockId id, BlockStoreAction storing)
       throws IOException {
     PagedBytes content = contains(id) ? load(id, 0, id.length()) : null;
     if (content == null) {
@@ -213,7 +213,7 @@ public final class DiskTier implements AutoCloseable {
       content.release();
     }
     if (keeper.has(id)) { // otherwise the write was dropped
-      for (CacheDirectoryStore store : stores.all()) {
+      for (DiskCacheDirectory store : stores.all()) {
         if (store != keeper && (!store.isPinned(id) || keeper.writer().pin(id))) {
           store.evict(id);
         }
@@ -227,8 +227,8 @@ public final class DiskTier implements AutoCloseable {
    * written or read; null if there is none. The file may be deleted at any time; open descriptors
    * remain readable.
    */
-  public @Nullable Path plainFile(CacheUnit unit) {
-    for (CacheDirectoryStore store : stores.all()) {
+  public @Nullable Path plainFile(DiskCacheEntryId unit) {
+    for (DiskCacheDirectory store : stores.all()) {
       Path plain = store.plainFile(unit);
       if (plain != null) {
         return plain;
@@ -242,7 +242,7 @@ public final class DiskTier implements AutoCloseable {
    *
    * @throws IOException only if pages are exhausted, or the wait for them is interrupted
    */
-  public @Nullable PagedBytes read(BlockId id) throws IOException {
+  public @Nullable PagedBytes read(SliceBlockId id) throws IOException {
     PagedBytes content = load(id, 0, id.length());
     counters.recordRead(content != null, id.length());
     return content;
@@ -254,14 +254,17 @@ public final class DiskTier implements AutoCloseable {
    *
    * @throws IOException only if pages are exhausted, or the wait for them is interrupted
    */
-  public boolean readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  public boolean readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    int from = offset / BlockFormat.CHECKSUM_UNIT_BYTES * BlockFormat.CHECKSUM_UNIT_BYTES;
+    int from =
+        offset
+            / CachedBlockFileFormat.CHECKSUM_UNIT_BYTES
+            * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
     int pieces =
-        (offset + length - from + BlockFormat.CHECKSUM_UNIT_BYTES - 1)
-            / BlockFormat.CHECKSUM_UNIT_BYTES;
-    int to = Math.min(id.length(), from + pieces * BlockFormat.CHECKSUM_UNIT_BYTES);
+        (offset + length - from + CachedBlockFileFormat.CHECKSUM_UNIT_BYTES - 1)
+            / CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
+    int to = Math.min(id.length(), from + pieces * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
     PagedBytes content = load(id, from, to - from);
     counters.recordRead(content != null, length);
     if (content == null) {
@@ -276,10 +279,10 @@ public final class DiskTier implements AutoCloseable {
    * Tries the first directory in service, where other processes would also put the block, then any
    * that may have received it while others were out of service.
    */
-  private @Nullable PagedBytes load(BlockId id, int from, int length) throws IOException {
+  private @Nullable PagedBytes load(SliceBlockId id, int from, int length) throws IOException {
     boolean first = true;
-    List<CacheDirectoryStore> ranked = ranked(id);
-    for (CacheDirectoryStore store : ranked) {
+    List<DiskCacheDirectory> ranked = ranked(id);
+    for (DiskCacheDirectory store : ranked) {
       if (store.isReadable() && (first || store.mayHave(id))) {
         first = false;
         PagedBytes content = store.load(id, from, length);
@@ -298,19 +301,19 @@ public final class DiskTier implements AutoCloseable {
    * Queues a block for a background write. It is dropped if the queue is full or the admission
    * policy rejects it. Never blocks.
    */
-  public void offer(BlockId id, PagedBytes content) {
-    List<CacheDirectoryStore> ranked = ranked(id);
+  public void offer(SliceBlockId id, PagedBytes content) {
+    List<DiskCacheDirectory> ranked = ranked(id);
     ranked.stream()
-        .filter(CacheDirectoryStore::isWritable)
+        .filter(DiskCacheDirectory::isWritable)
         .findFirst()
         .or(() -> ranked.stream().findFirst()) // so that the drop is counted
         .ifPresent(store -> store.offer(id, content));
   }
 
   /** Like {@link #offer}, but on the calling thread. Returns whether the block is on disk now. */
-  public boolean write(BlockId id, PagedBytes content) {
+  public boolean write(SliceBlockId id, PagedBytes content) {
     ranked(id).stream()
-        .filter(CacheDirectoryStore::isWritable)
+        .filter(DiskCacheDirectory::isWritable)
         .findFirst()
         .ifPresent(store -> store.write(id, content));
     return contains(id);
@@ -323,24 +326,24 @@ public final class DiskTier implements AutoCloseable {
    * @throws CacheFullException if only held blocks remain to be evicted
    * @throws IOException if no directory accepts the block
    */
-  public void store(BlockId id, PagedBytes content, WarmupHold hold) throws IOException {
+  public void store(SliceBlockId id, PagedBytes content, WarmupHold hold) throws IOException {
     tryStoresInOrder(id, store -> store.store(id, content, hold));
   }
 
   /** Fails early if {@link #store} would reject the block, to avoid loading it needlessly. */
-  public void requireSpace(BlockId id) throws IOException {
+  public void requireSpace(SliceBlockId id) throws IOException {
     tryStoresInOrder(id, store -> store.requireSpace(id));
   }
 
   @FunctionalInterface
   private interface DirectoryOperation {
-    void applyTo(CacheDirectoryStore store) throws IOException;
+    void applyTo(DiskCacheDirectory store) throws IOException;
   }
 
   /** Applies the operation to every directory, continuing after failures. */
   private void forEachStore(DirectoryOperation attempt) throws IOException {
     IOException failure = null;
-    for (CacheDirectoryStore store : stores.all()) {
+    for (DiskCacheDirectory store : stores.all()) {
       try {
         attempt.applyTo(store);
       } catch (IOException e) {
@@ -352,9 +355,9 @@ public final class DiskTier implements AutoCloseable {
     }
   }
 
-  private void tryStoresInOrder(BlockId id, DirectoryOperation attempt) throws IOException {
+  private void tryStoresInOrder(SliceBlockId id, DirectoryOperation attempt) throws IOException {
     IOException failure = null;
-    for (CacheDirectoryStore store : ranked(id)) {
+    for (DiskCacheDirectory store : ranked(id)) {
       try {
         attempt.applyTo(store);
         return;
@@ -372,8 +375,8 @@ public final class DiskTier implements AutoCloseable {
    *
    * @return whether the block is cached and now held
    */
-  public boolean hold(BlockId id, WarmupHold hold) {
-    CacheDirectoryStore keeper = storeLacking(id);
+  public boolean hold(SliceBlockId id, WarmupHold hold) {
+    DiskCacheDirectory keeper = storeLacking(id);
     if (keeper != null) {
       try {
         return moveInto(keeper, id, content -> keeper.store(id, content, hold));
@@ -385,7 +388,7 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Returns whether the block is held or pinned in a directory included in {@link #capacity}. */
-  public boolean isHeld(BlockId id) {
+  public boolean isHeld(SliceBlockId id) {
     return stores.all().stream().anyMatch(store -> store.isHeld(id));
   }
 
@@ -394,9 +397,9 @@ public final class DiskTier implements AutoCloseable {
    *
    * @return whether the block is still held or pinned
    */
-  public boolean releaseAndCheckHeld(BlockId id, int job) throws IOException {
+  public boolean releaseAndCheckHeld(SliceBlockId id, int job) throws IOException {
     boolean kept = false;
-    for (CacheDirectoryStore store : stores.all()) {
+    for (DiskCacheDirectory store : stores.all()) {
       kept |= store.releaseAndCheckHeld(id, job);
     }
     return kept;
@@ -413,7 +416,7 @@ public final class DiskTier implements AutoCloseable {
    * @return whether it was cached
    * @throws IOException if a directory could not delete it or is out of service
    */
-  public boolean evict(BlockId id) throws IOException {
+  public boolean evict(SliceBlockId id) throws IOException {
     List<Boolean> were = new ArrayList<>();
     forEachStore(store -> were.add(store.evict(id)));
     return were.contains(true);
@@ -426,7 +429,7 @@ public final class DiskTier implements AutoCloseable {
   public TierSpace capacity() {
     TierSpace sum = TierSpace.NONE;
     try {
-      for (CacheDirectoryStore store : stores.all()) {
+      for (DiskCacheDirectory store : stores.all()) {
         store.monitor().awaitComplete(remainingScanWait());
         TierSpace room = store.capacity();
         sum =
@@ -443,20 +446,20 @@ public final class DiskTier implements AutoCloseable {
 
   /** Returns the maximum number of blocks in the directories in service. */
   public long blocksMax() {
-    return sum(CacheDirectoryStore::filesMax);
+    return sum(DiskCacheDirectory::filesMax);
   }
 
   /**
    * Returns whether the space of a whole-file copy, including its missing blocks, is held or
    * pinned.
    */
-  public boolean holdsWhole(WholeFileId file) {
+  public boolean holdsWhole(FileContentVersionId file) {
     return stores.all().stream().anyMatch(store -> store.holdsWhole(file));
   }
 
   /** Returns the number of blocks that are held or pinned. */
   public long blocksHeld() {
-    return sum(CacheDirectoryStore::heldFiles);
+    return sum(DiskCacheDirectory::heldFiles);
   }
 
   /**
@@ -477,7 +480,7 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Returns whether the block's file exists and appears complete, without reading it. */
-  public boolean contains(BlockId id) {
+  public boolean contains(SliceBlockId id) {
     return ranked(id).stream().anyMatch(store -> store.has(id));
   }
 
@@ -488,7 +491,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public boolean awaitWrites(Duration waitMax) throws InterruptedException {
     boolean done = true;
-    for (CacheDirectoryStore store : stores.all()) {
+    for (DiskCacheDirectory store : stores.all()) {
       done &= store.awaitWrites(waitMax);
     }
     return done;
@@ -500,7 +503,7 @@ public final class DiskTier implements AutoCloseable {
    * @throws IOException if some blocks could not be deleted
    */
   public void dropAll() throws IOException {
-    forEachStore(CacheDirectoryStore::deleteAll);
+    forEachStore(DiskCacheDirectory::deleteAll);
   }
 
   /**
@@ -518,10 +521,10 @@ public final class DiskTier implements AutoCloseable {
 
   /** Returns a snapshot of the statistics; block and byte counts are from this process's index. */
   public TierStatistics statistics() {
-    return counters.snapshot(sum(CacheDirectoryStore::files), sum(CacheDirectoryStore::bytes));
+    return counters.snapshot(sum(DiskCacheDirectory::files), sum(DiskCacheDirectory::bytes));
   }
 
-  private long sum(ToLongFunction<CacheDirectoryStore> figure) {
+  private long sum(ToLongFunction<DiskCacheDirectory> figure) {
     return stores.all().stream().mapToLong(figure).sum();
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashSet;
@@ -57,7 +57,7 @@ public record DiskTierOptions(
         "free share of the cache disk must be at least 0 and below 1: " + freeRatioMin);
     require(freeBytesMin >= 0, "free bytes of the cache disk must be 0 or more: " + freeBytesMin);
     require(
-        queueBytesMax >= BlockId.BYTES_MAX,
+        queueBytesMax >= SliceBlockId.BYTES_MAX,
         "write queue of the disk cache must hold one block of 4 MiB: " + queueBytesMax);
     require(!pageWaitMax.isNegative(), "negative wait for pages: " + pageWaitMax);
     require(!retryAfter.isNegative(), "negative retry time: " + retryAfter);
@@ -78,7 +78,7 @@ public record DiskTierOptions(
    * may be on one hung disk, and reads need pages too.
    */
   long queueBytesMaxEach() {
-    return Math.max(queueBytesMax / directories.size(), BlockId.BYTES_MAX);
+    return Math.max(queueBytesMax / directories.size(), SliceBlockId.BYTES_MAX);
   }
 
   private static void require(boolean valid, String otherwise) {

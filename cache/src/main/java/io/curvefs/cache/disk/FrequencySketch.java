@@ -1,8 +1,8 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
@@ -48,7 +48,7 @@ final class FrequencySketch {
   private long hitsInWindow;
 
   /** Last access time of each sampled block, oldest first. */
-  private final Map<CacheUnit, Long> lastUses = new LinkedHashMap<>();
+  private final Map<DiskCacheEntryId, Long> lastUses = new LinkedHashMap<>();
 
   /**
    * Creates an empty sketch.
@@ -70,7 +70,7 @@ final class FrequencySketch {
    *
    * @param blocks number of blocks currently cached
    */
-  void recordAccess(CacheUnit id, int blocks) {
+  void recordAccess(DiskCacheEntryId id, int blocks) {
     now++;
     int count = countOf(id);
     for (int row = 0; row < ROWS && count < COUNT_MAX; row++) {
@@ -96,7 +96,7 @@ final class FrequencySketch {
    * is scanned repeatedly in the same order and every block is admitted, only uncached blocks are
    * ever reused.
    */
-  private void sample(CacheUnit id, int samplesMax) {
+  private void sample(DiskCacheEntryId id, int samplesMax) {
     Long last = lastUses.remove(id);
     if (last != null) {
       maxReuseDistance = Math.max(maxReuseDistance, now - last);
@@ -131,16 +131,16 @@ final class FrequencySketch {
   }
 
   /** Returns whether a block is accessed clearly more often than another. */
-  boolean isUsedMore(CacheUnit id, CacheUnit other) {
+  boolean isUsedMore(DiskCacheEntryId id, DiskCacheEntryId other) {
     return countOf(id) > countOf(other) + COUNT_MARGIN;
   }
 
   /** Returns whether the sketch has recorded an access to the block. */
-  boolean wasAccessed(CacheUnit id) {
+  boolean wasAccessed(DiskCacheEntryId id) {
     return countOf(id) > 0;
   }
 
-  private int countOf(CacheUnit id) {
+  private int countOf(DiskCacheEntryId id) {
     int least = COUNT_MAX;
     for (int row = 0; row < ROWS; row++) {
       least = Math.min(least, counts[counterIndex(id, row)]);
@@ -148,15 +148,16 @@ final class FrequencySketch {
     return least;
   }
 
-  private int counterIndex(CacheUnit id, int row) {
+  private int counterIndex(DiskCacheEntryId id, int row) {
     return hash(id, row) & (counts.length - 1);
   }
 
-  private static int hash(CacheUnit id, int row) {
+  private static int hash(DiskCacheEntryId id, int row) {
     long number =
-        id instanceof BlockId block
+        id instanceof SliceBlockId block
             ? block.slice() * 0x9e3779b97f4a7c15L + block.index()
-            : ((WholeFileId) id).id() * 0xbf58476d1ce4e5b9L + ((WholeFileId) id).version();
+            : ((FileContentVersionId) id).id() * 0xbf58476d1ce4e5b9L
+                + ((FileContentVersionId) id).version();
     long bits = (number + 1) * (2L * row + 0xd1342543de82ef95L);
     bits = (bits ^ (bits >>> 32)) * 0xbf58476d1ce4e5b9L;
     return (int) (bits >>> 32);

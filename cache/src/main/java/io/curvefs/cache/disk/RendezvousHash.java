@@ -1,6 +1,6 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -29,7 +29,7 @@ final class RendezvousHash {
   }
 
   /** Returns the directory indexes in order of preference for the block. */
-  List<Integer> ranked(BlockId id) {
+  List<Integer> ranked(SliceBlockId id) {
     long block = mix(id.slice() * 31 + id.index());
     List<Integer> ranked = new ArrayList<>(seeds.length);
     for (int i = 0; i < seeds.length; i++) {

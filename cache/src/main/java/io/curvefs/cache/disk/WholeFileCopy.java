@@ -8,8 +8,8 @@ import static java.nio.file.StandardOpenOption.WRITE;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>{@code <uuid>.part}: the content, at full length, with holes for missing blocks. The {@code
  *       .part} suffix is removed once all blocks are written and synced.
  *   <li>{@code <slice>_<index>_<length>@<offset>}: marks a block as present at that offset.
- *       Contains the block's tail, see {@link BlockFormat}.
+ *       Contains the block's tail, see {@link CachedBlockFileFormat}.
  * </ul>
  *
  * Written data never changes, so a file that the kernel has opened always stays correct. Other
@@ -56,7 +56,7 @@ final class WholeFileCopy {
   /** Approximate disk overhead of the copy's directory and block marker files. */
   private static final int DIRECTORY_BYTES = 8192;
 
-  private final WholeFileId file;
+  private final FileContentVersionId file;
   private final CopyContext context;
 
   /**
@@ -85,7 +85,7 @@ final class WholeFileCopy {
    * Minimal initial capacity: there may be hundreds of thousands of copies, most with a single
    * block.
    */
-  private final Map<BlockId, BlockSlot> slots = new ConcurrentHashMap<>(1);
+  private final Map<SliceBlockId, BlockSlot> slots = new ConcurrentHashMap<>(1);
 
   /** Number of blocks present. */
   private final AtomicInteger count = new AtomicInteger();
@@ -106,25 +106,26 @@ final class WholeFileCopy {
   /** The name of the content file. */
   private volatile String content;
 
-  private WholeFileCopy(WholeFileId file, CopyContext context, String content) {
+  private WholeFileCopy(FileContentVersionId file, CopyContext context, String content) {
     this.file = file;
     this.context = context;
     this.content = content;
   }
 
   /** Returns the disk space of a copy, which is reserved in full even while it is incomplete. */
-  static long diskBytes(WholeFileId file) {
+  static long diskBytes(FileContentVersionId file) {
     return file.length() + file.length() / 1024 + DIRECTORY_BYTES;
   }
 
   /** Creates the content file in an empty directory, which the caller then renames. */
-  static void prepare(WholeFileId file, Path directory, DirectFileWriter newFile)
+  static void prepare(FileContentVersionId file, Path directory, DirectFileWriter newFile)
       throws IOException {
     newFile.createSparse(directory.resolve(UUID.randomUUID() + PART), file.length());
   }
 
   /** Loads a copy from disk; returns null if it does not exist or is being deleted. */
-  static @Nullable WholeFileCopy find(WholeFileId file, CopyContext context) throws IOException {
+  static @Nullable WholeFileCopy find(FileContentVersionId file, CopyContext context)
+      throws IOException {
     String content = contentOf(CacheDirectory.filesOf(context.root.resolve(file.toString())));
     if (content == null) {
       return null;
@@ -153,10 +154,10 @@ final class WholeFileCopy {
   synchronized boolean refresh() throws IOException {
     List<Path> files = CacheDirectory.filesOf(directory());
     String now = contentOf(files);
-    Map<BlockId, Long> found = new HashMap<>();
+    Map<SliceBlockId, Long> found = new HashMap<>();
     for (Path path : now == null ? List.<Path>of() : files) {
       Matcher name = TAIL_NAME.matcher(path.getFileName().toString());
-      BlockId id = name.matches() ? CacheDirectory.parseBlockName(name.group(1)) : null;
+      SliceBlockId id = name.matches() ? CacheDirectory.parseBlockName(name.group(1)) : null;
       if (id != null) {
         long offset = Long.parseLong(name.group(2));
         if (offset + id.length() <= file.length()) {
@@ -165,19 +166,19 @@ final class WholeFileCopy {
       }
     }
     boolean changed = false;
-    for (BlockId id : presentBlocks()) {
+    for (SliceBlockId id : presentBlocks()) {
       if (!found.containsKey(id)) {
         changed |= now != null;
         markAbsent(id);
       }
     }
-    for (Map.Entry<BlockId, Long> each : found.entrySet()) {
+    for (Map.Entry<SliceBlockId, Long> each : found.entrySet()) {
       changed |= !has(each.getKey());
       expect(each.getKey(), each.getValue());
       markPresent(each.getKey());
     }
     changes += changed ? 1 : 0;
-    setMissing(file.length() - presentBlocks().stream().mapToLong(BlockId::length).sum());
+    setMissing(file.length() - presentBlocks().stream().mapToLong(SliceBlockId::length).sum());
     if (now == null) {
       return false;
     }
@@ -188,7 +189,7 @@ final class WholeFileCopy {
     return true;
   }
 
-  private List<BlockId> presentBlocks() {
+  private List<SliceBlockId> presentBlocks() {
     return slots.entrySet().stream()
         .filter(each -> each.getValue().present)
         .map(Map.Entry::getKey)
@@ -197,7 +198,7 @@ final class WholeFileCopy {
 
   /** Marks the block as present; returns whether it was absent before. */
   @GuardedBy("this")
-  private boolean markPresent(BlockId id) {
+  private boolean markPresent(SliceBlockId id) {
     BlockSlot place = slotOf(id);
     boolean isNew = !place.present;
     place.present = true;
@@ -207,7 +208,7 @@ final class WholeFileCopy {
 
   /** Marks the block as absent; returns whether it was present before. */
   @GuardedBy("this")
-  private boolean markAbsent(BlockId id) {
+  private boolean markAbsent(SliceBlockId id) {
     BlockSlot place = slotOf(id);
     boolean was = place.present;
     place.present = false;
@@ -233,7 +234,7 @@ final class WholeFileCopy {
     }
   }
 
-  WholeFileId file() {
+  FileContentVersionId file() {
     return file;
   }
 
@@ -246,7 +247,7 @@ final class WholeFileCopy {
   }
 
   /** Registers the offset of an expected block. */
-  synchronized void expect(BlockId id, long offset) {
+  synchronized void expect(SliceBlockId id, long offset) {
     if (offset + id.length() > file.length()) {
       throw new IllegalArgumentException(id + " at " + offset + " is not within " + file);
     }
@@ -264,28 +265,28 @@ final class WholeFileCopy {
    * through compaction. Empty if the given blocks are already known, or if the copy is complete and
    * therefore still correct.
    */
-  List<BlockId> replacedBy(long offset, List<BlockId> blocks) {
+  List<SliceBlockId> replacedBy(long offset, List<SliceBlockId> blocks) {
     if (plainFile() != null || slots.keySet().containsAll(blocks)) {
       return List.of();
     }
-    long length = blocks.stream().mapToLong(BlockId::length).sum();
+    long length = blocks.stream().mapToLong(SliceBlockId::length).sum();
     return presentBlocks().stream()
         .filter(id -> overlaps(id, offset, length))
         .filter(id -> !blocks.contains(id))
         .toList();
   }
 
-  private boolean overlaps(BlockId id, long offset, long length) {
+  private boolean overlaps(SliceBlockId id, long offset, long length) {
     return offsetOf(id) < offset + length && offsetOf(id) + id.length() > offset;
   }
 
-  boolean has(BlockId id) {
+  boolean has(SliceBlockId id) {
     BlockSlot place = slots.get(id);
     return place != null && place.present;
   }
 
   /** Returns all blocks with a known offset. */
-  Set<BlockId> blocks() {
+  Set<SliceBlockId> blocks() {
     return slots.keySet();
   }
 
@@ -299,7 +300,7 @@ final class WholeFileCopy {
     return now.endsWith(PART) ? null : pathOf(now);
   }
 
-  private Path tailOf(BlockId id, long offset) {
+  private Path tailOf(SliceBlockId id, long offset) {
     return pathOf(id + "@" + offset);
   }
 
@@ -308,17 +309,17 @@ final class WholeFileCopy {
    *
    * @throws NoSuchFileException if it has since been removed
    */
-  BlockFile open(BlockId id) throws IOException {
+  OpenCacheFile open(SliceBlockId id) throws IOException {
     long offset = offsetOf(id);
     ByteBuffer tail = ByteBuffer.wrap(Files.readAllBytes(tailOf(id, offset)));
-    return new BlockFile(openContent(), offset, tail, false, false);
+    return new OpenCacheFile(openContent(), offset, tail, false, false);
   }
 
-  private long offsetOf(BlockId id) {
+  private long offsetOf(SliceBlockId id) {
     return slotOf(id).offset;
   }
 
-  private BlockSlot slotOf(BlockId id) {
+  private BlockSlot slotOf(SliceBlockId id) {
     BlockSlot place = slots.get(id);
     if (place == null) {
       throw new IllegalStateException(id + " does not belong into " + file);
@@ -342,12 +343,12 @@ final class WholeFileCopy {
    *
    * @throws NoSuchFileException if the copy was deleted
    */
-  void write(BlockId id, List<ByteBuffer> bytes, ByteBuffer tail) throws IOException {
+  void write(SliceBlockId id, List<ByteBuffer> bytes, ByteBuffer tail) throws IOException {
     context.newFile.writeInto(pathOf(content), offsetOf(id), bytes);
     add(id, tail);
   }
 
-  private synchronized void add(BlockId id, ByteBuffer tail) throws IOException {
+  private synchronized void add(SliceBlockId id, ByteBuffer tail) throws IOException {
     Path path = tailOf(id, offsetOf(id));
     try (FileChannel out =
         FileChannel.open(path, Set.of(CREATE_NEW, WRITE), context.newFile.permissions())) {
@@ -365,7 +366,7 @@ final class WholeFileCopy {
   }
 
   /** Removes a block. Open descriptors of the plain file remain readable. */
-  synchronized void remove(BlockId id) throws IOException {
+  synchronized void remove(SliceBlockId id) throws IOException {
     Path whole = plainFile();
     if (whole != null) {
       String part = whole.getFileName() + PART;
@@ -375,7 +376,7 @@ final class WholeFileCopy {
     boolean twice = missing < 0;
     drop(id);
     if (twice) { // the copy was complete before a compaction, whose blocks were added on top
-      for (BlockId other : presentBlocks()) {
+      for (SliceBlockId other : presentBlocks()) {
         if (overlaps(other, offsetOf(id), id.length())) {
           drop(other);
         }
@@ -384,7 +385,7 @@ final class WholeFileCopy {
   }
 
   @GuardedBy("this")
-  private void drop(BlockId id) throws IOException {
+  private void drop(SliceBlockId id) throws IOException {
     changes++;
     if (markAbsent(id)) {
       setMissing(missing + id.length());
@@ -403,7 +404,7 @@ final class WholeFileCopy {
    */
   private boolean isCovered() {
     long end = 0;
-    for (BlockId id :
+    for (SliceBlockId id :
         presentBlocks().stream().sorted(Comparator.comparingLong(this::offsetOf)).toList()) {
       if (offsetOf(id) != end) {
         return false;
@@ -428,7 +429,7 @@ final class WholeFileCopy {
     synchronized (this) {
       before = changes;
     }
-    for (BlockId id : presentBlocks()) {
+    for (SliceBlockId id : presentBlocks()) {
       if (!slotOf(id).verified && !verifyBlock(id)) {
         remove(id);
       }
@@ -448,7 +449,7 @@ final class WholeFileCopy {
       return;
     }
     if (!isCovered()) {
-      for (BlockId id : presentBlocks()) {
+      for (SliceBlockId id : presentBlocks()) {
         remove(id);
       }
       return;
@@ -458,12 +459,12 @@ final class WholeFileCopy {
     content = whole;
   }
 
-  private boolean verifyBlock(BlockId id) throws IOException {
-    ByteBuffer some = ByteBuffer.allocate(16 * BlockFormat.CHECKSUM_UNIT_BYTES);
-    try (BlockFile block = open(id)) {
+  private boolean verifyBlock(SliceBlockId id) throws IOException {
+    ByteBuffer some = ByteBuffer.allocate(16 * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
+    try (OpenCacheFile block = open(id)) {
       for (int from = 0; from < id.length(); from += some.capacity()) {
         some.clear().limit(Math.min(some.capacity(), id.length() - from));
-        BlockReader.read(block, context.namespace, id, from, List.of(some));
+        CacheFileReader.read(block, context.namespace, id, from, List.of(some));
       }
       slotOf(id).verified = true;
       return true;

@@ -4,8 +4,8 @@ import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
@@ -31,8 +31,9 @@ final class WholeFileCopyRegistry {
   /** Generates a path in the given directory that is unique across threads and processes. */
   private final UnaryOperator<Path> temporary;
 
-  private final ConcurrentMap<WholeFileId, WholeFileCopy> copies = new ConcurrentHashMap<>();
-  private final ConcurrentMap<BlockId, WholeFileCopy> byBlock = new ConcurrentHashMap<>();
+  private final ConcurrentMap<FileContentVersionId, WholeFileCopy> copies =
+      new ConcurrentHashMap<>();
+  private final ConcurrentMap<SliceBlockId, WholeFileCopy> byBlock = new ConcurrentHashMap<>();
 
   /**
    * Creates an empty registry.
@@ -55,19 +56,19 @@ final class WholeFileCopyRegistry {
     return List.copyOf(copies.values());
   }
 
-  @Nullable WholeFileCopy find(WholeFileId file) {
+  @Nullable WholeFileCopy find(FileContentVersionId file) {
     return copies.get(file);
   }
 
   /**
    * Returns the copy that the block belongs to, whether or not it has been written; null if none.
    */
-  @Nullable WholeFileCopy copyExpecting(BlockId id) {
+  @Nullable WholeFileCopy copyExpecting(SliceBlockId id) {
     return byBlock.get(id);
   }
 
   /** Returns the copy that contains the block; null if none. */
-  @Nullable WholeFileCopy copyContaining(BlockId id) {
+  @Nullable WholeFileCopy copyContaining(SliceBlockId id) {
     WholeFileCopy copy = byBlock.get(id);
     return copy != null && copy.has(id) ? copy : null;
   }
@@ -78,7 +79,7 @@ final class WholeFileCopyRegistry {
   }
 
   /** Creates an empty copy unless one exists. The caller must reserve its space. */
-  WholeFileCopy create(WholeFileId file) throws IOException {
+  WholeFileCopy create(FileContentVersionId file) throws IOException {
     Path directory = root.resolve(file.toString());
     while (true) {
       WholeFileCopy there = open(file);
@@ -100,7 +101,7 @@ final class WholeFileCopyRegistry {
   }
 
   /** Loads or refreshes a copy from disk; returns null if there is none. */
-  synchronized @Nullable WholeFileCopy open(WholeFileId file) throws IOException {
+  synchronized @Nullable WholeFileCopy open(FileContentVersionId file) throws IOException {
     WholeFileCopy copy = copies.get(file);
     if (copy == null || !copy.refresh()) {
       copy = WholeFileCopy.find(file, context);
@@ -112,16 +113,16 @@ final class WholeFileCopyRegistry {
         before.markUnregistered();
       }
     }
-    for (BlockId id : copy.blocks()) {
+    for (SliceBlockId id : copy.blocks()) {
       byBlock.put(id, copy);
     }
     return copy;
   }
 
   /** Assigns consecutive blocks, starting at {@code offset}, to the copy. */
-  void expect(WholeFileCopy copy, long offset, List<BlockId> blocks) {
+  void expect(WholeFileCopy copy, long offset, List<SliceBlockId> blocks) {
     long at = offset;
-    for (BlockId id : blocks) {
+    for (SliceBlockId id : blocks) {
       copy.expect(id, at);
       byBlock.put(id, copy);
       at += id.length();
@@ -140,7 +141,7 @@ final class WholeFileCopyRegistry {
    *
    * @return whether it existed
    */
-  boolean delete(WholeFileId file) throws IOException {
+  boolean delete(FileContentVersionId file) throws IOException {
     WholeFileCopy known = copies.get(file);
     if (known != null) {
       unregister(known);
@@ -155,7 +156,7 @@ final class WholeFileCopyRegistry {
   }
 
   /** Unpins a copy, even an unregistered one; returns whether it was pinned. */
-  boolean unpin(WholeFileId file) throws IOException {
+  boolean unpin(FileContentVersionId file) throws IOException {
     WholeFileCopy copy = open(file);
     return copy != null && copy.unpin();
   }
@@ -174,13 +175,13 @@ final class WholeFileCopyRegistry {
   }
 
   /** Parses a file id from a directory name; returns null if it is not a copy's name. */
-  static @Nullable WholeFileId parseName(String name) {
+  static @Nullable FileContentVersionId parseName(String name) {
     String[] parts = name.split("_", -1);
     try {
-      WholeFileId file =
+      FileContentVersionId file =
           parts.length != 3
               ? null
-              : new WholeFileId(
+              : new FileContentVersionId(
                   Long.parseLong(parts[0]), Long.parseLong(parts[1]), Long.parseLong(parts[2]));
       return file != null && file.toString().equals(name) ? file : null; // no leading zeros
     } catch (IllegalArgumentException e) {

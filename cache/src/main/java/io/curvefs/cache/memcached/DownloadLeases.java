@@ -1,8 +1,8 @@
 package io.curvefs.cache.memcached;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.LeaseStatistics;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.DownloadLeaseStatistics;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -73,13 +73,13 @@ public final class DownloadLeases implements AutoCloseable {
   }
 
   private final MemcachedTier tier;
-  private final Function<BlockId, @Nullable MemcachedNode> serverOf;
-  private final Function<BlockId, String> keyOf;
+  private final Function<SliceBlockId, @Nullable MemcachedNode> serverOf;
+  private final Function<SliceBlockId, String> keyOf;
   private final Timeouts timeouts;
   private final Set<Lease> held = ConcurrentHashMap.newKeySet();
   private final ScheduledThreadPoolExecutor renewer =
       new ScheduledThreadPoolExecutor(
-          1, work -> DaemonThreads.daemon("curvefs-download-leases", work));
+          1, work -> AbandonableCallRunner.daemon("curvefs-download-leases", work));
   private final AtomicBoolean renewing = new AtomicBoolean();
   private volatile long pausedUntil = System.nanoTime();
 
@@ -90,8 +90,8 @@ public final class DownloadLeases implements AutoCloseable {
 
   DownloadLeases(
       MemcachedTier tier,
-      Function<BlockId, @Nullable MemcachedNode> serverOf,
-      Function<BlockId, String> keyOf,
+      Function<SliceBlockId, @Nullable MemcachedNode> serverOf,
+      Function<SliceBlockId, String> keyOf,
       Timeouts timeouts) {
     this.tier = tier;
     this.serverOf = serverOf;
@@ -133,12 +133,12 @@ public final class DownloadLeases implements AutoCloseable {
     }
   }
 
-  private @Nullable MemcachedNode leaseServer(BlockId id) {
+  private @Nullable MemcachedNode leaseServer(SliceBlockId id) {
     return id.length() > SMALL_BYTES || id.index() > 0 ? serverOf.apply(id) : null;
   }
 
   /** Tries to take the lease for a block that the caller is about to download and store. */
-  public Claim claim(BlockId id) {
+  public Claim claim(SliceBlockId id) {
     MemcachedNode server = leaseServer(id);
     if (server == null) {
       return NoLease.UNAVAILABLE;
@@ -166,11 +166,11 @@ public final class DownloadLeases implements AutoCloseable {
   }
 
   /** As {@link #claim}, for a caller that will not store the block and so takes no lease. */
-  public NoLease observe(BlockId id) {
+  public NoLease observe(SliceBlockId id) {
     return isHeld(id) ? NoLease.HELD_ELSEWHERE : NoLease.UNAVAILABLE;
   }
 
-  private boolean isHeld(BlockId id) {
+  private boolean isHeld(SliceBlockId id) {
     MemcachedNode server = leaseServer(id);
     if (server == null) {
       return false;
@@ -179,7 +179,7 @@ public final class DownloadLeases implements AutoCloseable {
     return isCount(ask(server, key, "incr " + key + " 1"));
   }
 
-  private boolean isCached(BlockId id) {
+  private boolean isCached(SliceBlockId id) {
     try {
       return !tier.present(List.of(id)).isEmpty();
     } catch (IOException e) {
@@ -193,7 +193,7 @@ public final class DownloadLeases implements AutoCloseable {
    * @param sinceNanos when the load began to wait, perhaps for an earlier holder
    * @return false after a timeout
    */
-  public boolean awaitRelease(BlockId id, long sinceNanos) throws InterruptedIOException {
+  public boolean awaitRelease(SliceBlockId id, long sinceNanos) throws InterruptedIOException {
     waits.increment();
     long began = System.nanoTime();
     try {
@@ -251,8 +251,9 @@ public final class DownloadLeases implements AutoCloseable {
     return !answer.isEmpty() && Character.isDigit(answer.charAt(0));
   }
 
-  public LeaseStatistics statistics() {
-    return new LeaseStatistics(acquired.sum(), waits.sum(), waitNanos.sum(), timedOut.sum());
+  public DownloadLeaseStatistics statistics() {
+    return new DownloadLeaseStatistics(
+        acquired.sum(), waits.sum(), waitNanos.sum(), timedOut.sum());
   }
 
   /** Stops renewing. Leases that are still held expire. */

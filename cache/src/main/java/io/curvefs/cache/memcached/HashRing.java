@@ -32,7 +32,7 @@ final class HashRing<S> {
 
   /** The ring of these servers, in whatever order, all with the default weight. */
   static <S> HashRing<S> of(Iterable<S> servers) {
-    return of(servers, server -> MemcachedServer.WEIGHT_DEFAULT);
+    return of(servers, server -> WeightedMemcachedAddress.WEIGHT_DEFAULT);
   }
 
   /**
@@ -45,7 +45,8 @@ final class HashRing<S> {
     for (S server : servers) {
       String name = server.toString();
       int pairs =
-          Math.max(1, POINTS / 2 * weight.applyAsInt(server) / MemcachedServer.WEIGHT_DEFAULT);
+          Math.max(
+              1, POINTS / 2 * weight.applyAsInt(server) / WeightedMemcachedAddress.WEIGHT_DEFAULT);
       for (int i = 0; i < pairs; i++) {
         ByteBuffer digest = md5(name + "-" + i);
         points.add(new RingPoint<>(digest.getLong(), name, server));

@@ -9,7 +9,7 @@ import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /** Computes GCM tags with the JDK's cipher, which is always available. */
-public final class JdkGcmTag implements GcmTag {
+public final class JdkGcmTag implements GcmTagCalculator {
   private static final GCMParameterSpec NONCE =
       new GCMParameterSpec(BYTES * 8, new byte[NONCE_BYTES]);
 

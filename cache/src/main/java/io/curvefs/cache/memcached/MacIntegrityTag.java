@@ -34,7 +34,7 @@ final class MacIntegrityTag implements PartIntegrityTag {
   private static final int FINGERPRINT_BYTES = 8;
   private static final String HMAC = "HmacSHA256";
 
-  private final GcmTag tag;
+  private final GcmTagCalculator tag;
   private final SecretKeySpec key;
   private final SecureRandom random = new SecureRandom();
 
@@ -47,7 +47,7 @@ final class MacIntegrityTag implements PartIntegrityTag {
    *
    * @param key the secret key, {@link #KEY_BYTES} long
    */
-  MacIntegrityTag(byte[] key, GcmTag tag) {
+  MacIntegrityTag(byte[] key, GcmTagCalculator tag) {
     if (key.length != KEY_BYTES) {
       throw new IllegalArgumentException(
           "a key for memcached has %d bytes, not %d".formatted(KEY_BYTES, key.length));
@@ -64,7 +64,7 @@ final class MacIntegrityTag implements PartIntegrityTag {
 
   @Override
   public int bytes() {
-    return SALT_BYTES + GcmTag.BYTES;
+    return SALT_BYTES + GcmTagCalculator.BYTES;
   }
 
   @Override

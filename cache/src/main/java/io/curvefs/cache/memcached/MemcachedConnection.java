@@ -5,7 +5,7 @@ import com.google.code.yanf4j.config.Configuration;
 import com.google.code.yanf4j.core.Session;
 import com.google.code.yanf4j.core.SocketOption;
 import com.google.code.yanf4j.core.impl.StandardSocketOption;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
@@ -43,7 +43,7 @@ import org.jspecify.annotations.Nullable;
  * The pipelined connections to one server. Thread-safe. Never reconnects: {@link MemcachedNode}
  * creates a new instance instead.
  *
- * <p>All methods time out according to {@link ResponseTimeouts} and then throw {@link
+ * <p>All methods time out according to {@link MemcachedResponseTimeouts} and then throw {@link
  * MemcachedUnavailableException}.
  */
 final class MemcachedConnection extends XMemcachedClient {
@@ -55,12 +55,12 @@ final class MemcachedConnection extends XMemcachedClient {
 
   private static final String TOO_LARGE = "SERVER_ERROR object too large for cache";
 
-  private final MemcachedServer server;
+  private final WeightedMemcachedAddress server;
   private final MemcachedOptions options;
-  private volatile ResponseTimeouts timeouts;
+  private volatile MemcachedResponseTimeouts timeouts;
 
   /** Null unless the server uses extstore. */
-  private volatile @Nullable FlushPacer pacer;
+  private volatile @Nullable ExtstoreWritePacer pacer;
 
   /** Latches of the threads currently waiting for responses. */
   private final Set<CountDownLatch> waiting = ConcurrentHashMap.newKeySet();
@@ -73,7 +73,7 @@ final class MemcachedConnection extends XMemcachedClient {
 
   @SuppressWarnings("deprecation") // the constructor takes no other allocator
   private MemcachedConnection(
-      MemcachedServer server,
+      WeightedMemcachedAddress server,
       InetSocketAddress address,
       MemcachedOptions options,
       Consumer<MemcachedConnection> onLost)
@@ -97,7 +97,7 @@ final class MemcachedConnection extends XMemcachedClient {
     this.server = server;
     this.options = options;
     this.lastByte = System.nanoTime();
-    this.timeouts = new ResponseTimeouts(options.idleTimeout(), options.requestTimeout());
+    this.timeouts = new MemcachedResponseTimeouts(options.idleTimeout(), options.requestTimeout());
     setEnableHealSession(false); // MemcachedNode handles reconnects
     setEnableHeartBeat(false);
     setOptimizeGet(false); // merging costs more than it saves with parts of this size
@@ -135,7 +135,7 @@ final class MemcachedConnection extends XMemcachedClient {
    * @throws IOException if the connection times out
    */
   static MemcachedConnection open(
-      MemcachedServer server,
+      WeightedMemcachedAddress server,
       InetSocketAddress address,
       MemcachedOptions options,
       Consumer<MemcachedConnection> onLost)
@@ -171,32 +171,32 @@ final class MemcachedConnection extends XMemcachedClient {
   }
 
   /** Asks the server for its capacity, and adapts timeouts and the pacing of writes to it. */
-  ServerCapacity configure() throws IOException {
-    ServerCapacity capacity;
+  MemcachedServerCapacity configure() throws IOException {
+    MemcachedServerCapacity capacity;
     try {
-      capacity = ServerCapacity.of(stats("stats"), stats("stats settings"));
+      capacity = MemcachedServerCapacity.of(stats("stats"), stats("stats settings"));
     } catch (NumberFormatException e) {
       throw new MemcachedUnavailableException(server, e);
     }
     MemcachedOptions suited = options.suitedTo(capacity);
-    timeouts = new ResponseTimeouts(suited.idleTimeout(), suited.requestTimeout());
-    pacer = capacity.hasSsd() ? new FlushPacer(capacity, this::slabUsage) : null;
+    timeouts = new MemcachedResponseTimeouts(suited.idleTimeout(), suited.requestTimeout());
+    pacer = capacity.hasSsd() ? new ExtstoreWritePacer(capacity, this::slabUsage) : null;
     return capacity;
   }
 
-  private SlabUsage slabUsage() throws IOException {
-    return SlabUsage.of(stats("stats"), stats("stats slabs"));
+  private MemcachedSlabUsage slabUsage() throws IOException {
+    return MemcachedSlabUsage.of(stats("stats"), stats("stats slabs"));
   }
 
   private Map<String, String> stats(String request) throws IOException {
-    ServerStatsCommand command = new ServerStatsCommand(request, this::onBytesReceived);
+    MemcachedStatsCommand command = new MemcachedStatsCommand(request, this::onBytesReceived);
     exchange(List.of(command), command.getLatch());
     return command.values();
   }
 
   /** Fetches all the parts in one request; each part records its own outcome. */
-  void get(List<BlockPartReceiver> parts) throws IOException {
-    GetPartsCommand command = new GetPartsCommand(parts, this::onBytesReceived);
+  void get(List<MemcachedPartReceiver> parts) throws IOException {
+    MemcachedGetPartsCommand command = new MemcachedGetPartsCommand(parts, this::onBytesReceived);
     try {
       exchange(List.of(command), command.getLatch());
     } finally {
@@ -209,13 +209,15 @@ final class MemcachedConnection extends XMemcachedClient {
    *
    * @throws IOException if the server rejects a part; the message includes its response
    */
-  void store(MemcachedPartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
+  void store(MemcachedPartFormat format, SliceBlockId id, List<ByteBuffer> content)
+      throws IOException {
     int count = MemcachedPartLayout.count(id);
     CountDownLatch answered = new CountDownLatch(count);
-    List<SingleLineCommand> commands = new ArrayList<>();
+    List<MemcachedLineReplyCommand> commands = new ArrayList<>();
     for (int part = 0; part < count; part++) {
       List<ByteBuffer> piece = MemcachedPartLayout.slice(content, part);
-      commands.add(SingleLineCommand.set(format, id, part, piece, answered, this::onBytesReceived));
+      commands.add(
+          MemcachedLineReplyCommand.set(format, id, part, piece, answered, this::onBytesReceived));
     }
     for (String answer : sendAndCollect(commands, answered)) {
       if (!answer.equals("STORED")) {
@@ -236,18 +238,18 @@ final class MemcachedConnection extends XMemcachedClient {
     // the returned data is not verified
     MemcachedPartFormat format = MemcachedPartFormat.unsigned(namespace);
     int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // other mounts probe too
-    BlockId id = new BlockId(0, any, MemcachedPartLayout.BYTES);
+    SliceBlockId id = new SliceBlockId(0, any, MemcachedPartLayout.BYTES);
     List<ByteBuffer> content = List.of(ByteBuffer.allocate(MemcachedPartLayout.BYTES));
     CountDownLatch answered = new CountDownLatch(1);
-    SingleLineCommand set =
-        SingleLineCommand.set(format, id, 0, content, answered, this::onBytesReceived);
+    MemcachedLineReplyCommand set =
+        MemcachedLineReplyCommand.set(format, id, 0, content, answered, this::onBytesReceived);
     // Other errors are ignored: a full server with eviction disabled also rejects the part, but is
     // still usable.
     if (sendAndCollect(List.of(set), answered).contains(TOO_LARGE)) {
       throw new MemcachedUnavailableException(
           server, "its item size limit is too small: start it with '-I 1m' or more");
     }
-    BlockPartReceiver part = new BlockPartReceiver(format, id, 0, content);
+    MemcachedPartReceiver part = new MemcachedPartReceiver(format, id, 0, content);
     long sentAt = System.nanoTime();
     get(List.of(part));
     long nanos = System.nanoTime() - sentAt;
@@ -257,19 +259,19 @@ final class MemcachedConnection extends XMemcachedClient {
 
   /** Returns whether the server has each value, and refreshes their LRU position. */
   List<Boolean> touch(List<String> keys) throws IOException {
-    return sendForEachKey(keys, SingleLineCommand::touch, "TOUCHED");
+    return sendForEachKey(keys, MemcachedLineReplyCommand::touch, "TOUCHED");
   }
 
   /** Deletes the values; returns whether each existed. */
   List<Boolean> delete(List<String> keys) throws IOException {
-    return sendForEachKey(keys, SingleLineCommand::delete, "DELETED");
+    return sendForEachKey(keys, MemcachedLineReplyCommand::delete, "DELETED");
   }
 
   /** Sets the values' time to live; returns whether the server has each. */
   List<Boolean> expireIn(List<String> keys, int seconds) throws IOException {
     KeyCommandFactory touch =
         (key, answered, onBytes) ->
-            SingleLineCommand.of(key, "touch " + key + " " + seconds, answered, onBytes);
+            MemcachedLineReplyCommand.of(key, "touch " + key + " " + seconds, answered, onBytes);
     return sendForEachKey(keys, touch, "TOUCHED");
   }
 
@@ -277,12 +279,13 @@ final class MemcachedConnection extends XMemcachedClient {
   String request(String key, String request) throws IOException {
     CountDownLatch answered = new CountDownLatch(1);
     return sendAndCollect(
-            List.of(SingleLineCommand.of(key, request, answered, this::onBytesReceived)), answered)
+            List.of(MemcachedLineReplyCommand.of(key, request, answered, this::onBytesReceived)),
+            answered)
         .get(0);
   }
 
   private interface KeyCommandFactory {
-    SingleLineCommand of(String key, CountDownLatch answered, Runnable onBytes);
+    MemcachedLineReplyCommand of(String key, CountDownLatch answered, Runnable onBytes);
   }
 
   private List<Boolean> sendForEachKey(List<String> keys, KeyCommandFactory request, String yes)
@@ -291,7 +294,7 @@ final class MemcachedConnection extends XMemcachedClient {
     for (int from = 0; from < keys.size(); from += BATCH_MAX) {
       List<String> batch = keys.subList(from, Math.min(keys.size(), from + BATCH_MAX));
       CountDownLatch answered = new CountDownLatch(batch.size());
-      List<SingleLineCommand> commands =
+      List<MemcachedLineReplyCommand> commands =
           batch.stream().map(key -> request.of(key, answered, this::onBytesReceived)).toList();
       for (String answer : sendAndCollect(commands, answered)) {
         if (!answer.equals(yes) && !answer.equals("NOT_FOUND")) {
@@ -303,10 +306,10 @@ final class MemcachedConnection extends XMemcachedClient {
     return answers;
   }
 
-  private List<String> sendAndCollect(List<SingleLineCommand> commands, CountDownLatch answered)
-      throws IOException {
+  private List<String> sendAndCollect(
+      List<MemcachedLineReplyCommand> commands, CountDownLatch answered) throws IOException {
     exchange(commands, answered);
-    return commands.stream().map(SingleLineCommand::response).toList();
+    return commands.stream().map(MemcachedLineReplyCommand::response).toList();
   }
 
   /** Sends all commands and waits for all responses. */
@@ -340,7 +343,7 @@ final class MemcachedConnection extends XMemcachedClient {
 
   private void send(List<? extends Command> commands)
       throws IOException, InterruptedException, MemcachedException {
-    FlushPacer paced = pacer;
+    ExtstoreWritePacer paced = pacer;
     long deadline = System.nanoTime() + options.requestTimeout().toNanos();
     for (Command command : commands) {
       if (paced != null && command.getCommandType() == CommandType.SET) {
@@ -402,7 +405,7 @@ final class MemcachedConnection extends XMemcachedClient {
    */
   long counter(String name) throws IOException {
     try {
-      return ServerCapacity.number(stats("stats"), name);
+      return MemcachedServerCapacity.number(stats("stats"), name);
     } catch (NumberFormatException e) {
       throw new MemcachedUnavailableException(server, e);
     }

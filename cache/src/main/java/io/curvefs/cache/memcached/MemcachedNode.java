@@ -1,7 +1,7 @@
 package io.curvefs.cache.memcached;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
@@ -24,10 +24,10 @@ import org.slf4j.LoggerFactory;
 /**
  * This process's state for one memcached server: either <em>in service</em> with a connection, or
  * out of service and retried in the background. A single timeout takes it out of service, so that
- * later requests do not wait for it; so do persistently slow reads ({@link SlowServerDetector}). It
- * returns to service only after a fast round trip of a test value, and is retried later if it keeps
- * failing ({@link ReconnectBackoff}). A connection that closes while idle is reopened, and the
- * server counts as failed only if that fails. Thread-safe.
+ * later requests do not wait for it; so do persistently slow reads ({@link SlowMemcachedDetector}).
+ * It returns to service only after a fast round trip of a test value, and is retried later if it
+ * keeps failing ({@link ReconnectBackoff}). A connection that closes while idle is reopened, and
+ * the server counts as failed only if that fails. Thread-safe.
  */
 final class MemcachedNode {
   /** An operation on the connection of a server in service. */
@@ -45,7 +45,7 @@ final class MemcachedNode {
   private static final Logger log = LoggerFactory.getLogger(MemcachedNode.class);
   private static final int TRIES_AWAITED = 5;
 
-  private final MemcachedServer server;
+  private final WeightedMemcachedAddress server;
   private final MemcachedOptions options;
   private final ScheduledExecutorService background;
   private final CompletableFuture<@Nullable Void> firstAttempt = new CompletableFuture<>();
@@ -56,7 +56,7 @@ final class MemcachedNode {
    */
   private final Semaphore readBytes;
 
-  private volatile SlowServerDetector slowServerDetector;
+  private volatile SlowMemcachedDetector slowServerDetector;
   private final ReconnectBackoff backoff;
 
   /** Bytes in flight to the server, which share the connection with reads. */
@@ -66,7 +66,7 @@ final class MemcachedNode {
   private volatile @Nullable MemcachedConnection connection;
 
   /** As the server reported it when it was last connected to. */
-  private volatile ServerCapacity capacity = ServerCapacity.NONE;
+  private volatile MemcachedServerCapacity capacity = MemcachedServerCapacity.NONE;
 
   /** {@link System#nanoTime} of the last failure; meaningful only while out of service. */
   private volatile long lostAt;
@@ -91,13 +91,15 @@ final class MemcachedNode {
    * @param background executor that opens and closes connections
    */
   MemcachedNode(
-      MemcachedServer server, MemcachedOptions options, ScheduledExecutorService background) {
+      WeightedMemcachedAddress server,
+      MemcachedOptions options,
+      ScheduledExecutorService background) {
     this.server = server;
     this.options = options;
     this.background = background;
     this.readBytes = new Semaphore(options.readBytesMax(), true);
     this.slowServerDetector =
-        new SlowServerDetector(options.slowResponseThreshold(), options.slowResponseBudget());
+        new SlowMemcachedDetector(options.slowResponseThreshold(), options.slowResponseBudget());
     this.backoff = new ReconnectBackoff(options.retryAfter());
   }
 
@@ -125,7 +127,7 @@ final class MemcachedNode {
   }
 
   /** What the server can hold; meaningful once it has been in service. */
-  ServerCapacity capacity() {
+  MemcachedServerCapacity capacity() {
     return capacity;
   }
 
@@ -181,7 +183,7 @@ final class MemcachedNode {
    *
    * @throws MemcachedUnavailableException if the server is out of service or fails during the call
    */
-  void get(List<BlockPartReceiver> parts) throws IOException {
+  void get(List<MemcachedPartReceiver> parts) throws IOException {
     long inFlight =
         storeBytesInFlight.get() + options.readBytesMax() - readBytes.availablePermits();
     long sentAt = System.nanoTime();
@@ -191,7 +193,7 @@ final class MemcachedNode {
               connection.get(parts);
               return connection;
             });
-    boolean hit = parts.stream().anyMatch(BlockPartReceiver::isPresent);
+    boolean hit = parts.stream().anyMatch(MemcachedPartReceiver::isPresent);
     if (slowServerDetector.recordResponse(sentAt, System.nanoTime(), inFlight, hit)) {
       takeOutOfService(used, tooSlow());
     }
@@ -203,7 +205,8 @@ final class MemcachedNode {
    * @throws MemcachedUnavailableException if the server is out of service or fails during the call
    * @throws IOException if the server rejects the block; the message includes its response
    */
-  void store(MemcachedPartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
+  void store(MemcachedPartFormat format, SliceBlockId id, List<ByteBuffer> content)
+      throws IOException {
     storeBytesInFlight.addAndGet(id.length());
     try {
       withConnection(
@@ -324,7 +327,7 @@ final class MemcachedNode {
       capacity = made.configure();
       MemcachedOptions suited = options.suitedTo(capacity);
       slowServerDetector =
-          new SlowServerDetector(suited.slowResponseThreshold(), suited.slowResponseBudget());
+          new SlowMemcachedDetector(suited.slowResponseThreshold(), suited.slowResponseBudget());
       long nanos = made.probeWithPart(options.namespace());
       if (everConnected && !slowServerDetector.isQuick(nanos, MemcachedPartLayout.BYTES)) {
         throw tooSlow();

@@ -1,6 +1,6 @@
 package io.curvefs.cache.memcached;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.time.Duration;
 import java.util.UUID;
 
@@ -47,7 +47,7 @@ public record MemcachedOptions(
     if (connections < 1) {
       throw new IllegalArgumentException("connections to memcached: " + connections);
     }
-    if (Math.min(readBytesMax, Math.min(storeBytesMax, fillBytesMax)) < BlockId.BYTES_MAX) {
+    if (Math.min(readBytesMax, Math.min(storeBytesMax, fillBytesMax)) < SliceBlockId.BYTES_MAX) {
       throw new IllegalArgumentException(
           "the limits on bytes in flight from and to memcached must hold one block of 4 MiB: %d, %d, %d"
               .formatted(readBytesMax, storeBytesMax, fillBytesMax));
@@ -78,7 +78,7 @@ public record MemcachedOptions(
    * The options for a server of this kind. An extstore server sends nothing until it has read all
    * parts of a request, behind the reads of other hosts and its own writes.
    */
-  MemcachedOptions suitedTo(ServerCapacity server) {
+  MemcachedOptions suitedTo(MemcachedServerCapacity server) {
     int factor = server.hasSsd() ? SSD_TIMEOUT_FACTOR : 1;
     return new MemcachedOptions(
         namespace,

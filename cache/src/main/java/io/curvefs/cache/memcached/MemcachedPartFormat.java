@@ -1,6 +1,6 @@
 package io.curvefs.cache.memcached;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
@@ -64,19 +64,19 @@ final class MemcachedPartFormat {
    * or {@code cfs2:<file system>:<fingerprint>:<block>:<part>}. At most 250 ASCII bytes without
    * spaces, as memcached requires.
    */
-  String key(BlockId id, int part) {
+  String key(SliceBlockId id, int part) {
     return keyPrefix + id + ":" + part;
   }
 
   /** The names of all parts of a block. */
-  List<String> keys(BlockId id) {
+  List<String> keys(SliceBlockId id) {
     return IntStream.range(0, MemcachedPartLayout.count(id))
         .mapToObj(part -> key(id, part))
         .toList();
   }
 
   /** The name of the block's {@linkplain DownloadLeases download lease}. */
-  String leaseKey(BlockId id) {
+  String leaseKey(SliceBlockId id) {
     return keyPrefix + id + ":lease";
   }
 
@@ -91,12 +91,12 @@ final class MemcachedPartFormat {
   }
 
   /** Returns the size of the whole value. */
-  int valueBytes(BlockId id, int part) {
+  int valueBytes(SliceBlockId id, int part) {
     return headerBytes() + MemcachedPartLayout.length(id, part);
   }
 
   /** Appends a header for this content to {@code value}. */
-  void putHeader(ByteBuffer value, BlockId id, int part, List<ByteBuffer> content) {
+  void putHeader(ByteBuffer value, SliceBlockId id, int part, List<ByteBuffer> content) {
     ByteBuffer identity = identity(id, part);
     value.put(identity.duplicate()).put(integrityTag.compute(identity, content));
   }
@@ -107,7 +107,7 @@ final class MemcachedPartFormat {
    * @param header a buffer of {@link #headerBytes} bytes
    * @param content buffers whose remaining bytes add up to the part's length
    */
-  boolean verify(BlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
+  boolean verify(SliceBlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
     ByteBuffer identity = identity(id, part);
     byte[] found = new byte[integrityTag.bytes()];
     header.get(IDENTITY_BYTES, found);
@@ -115,7 +115,7 @@ final class MemcachedPartFormat {
         && integrityTag.verify(found, identity, content);
   }
 
-  private ByteBuffer identity(BlockId id, int part) {
+  private ByteBuffer identity(SliceBlockId id, int part) {
     ByteBuffer identity = ByteBuffer.allocate(IDENTITY_BYTES).putLong(MAGIC).putInt(version);
     identity.putLong(namespace.getMostSignificantBits());
     identity.putLong(namespace.getLeastSignificantBits());

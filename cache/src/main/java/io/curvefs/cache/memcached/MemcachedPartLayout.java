@@ -1,6 +1,6 @@
 package io.curvefs.cache.memcached;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -22,7 +22,7 @@ final class MemcachedPartLayout {
   private MemcachedPartLayout() {}
 
   /** Returns the number of parts of the block, 1 or more. */
-  static int count(BlockId id) {
+  static int count(SliceBlockId id) {
     return partAt(id.length() - 1) + 1;
   }
 
@@ -32,7 +32,7 @@ final class MemcachedPartLayout {
   }
 
   /** Returns the content size of one part. */
-  static int length(BlockId id, int part) {
+  static int length(SliceBlockId id, int part) {
     return Math.min(BYTES, id.length() - part * BYTES);
   }
 
@@ -66,7 +66,7 @@ final class MemcachedPartLayout {
    * Returns the position of the block, and thus of all its parts, on the {@linkplain HashRing
    * ring}.
    */
-  static long hash(UUID namespace, BlockId id) {
+  static long hash(UUID namespace, SliceBlockId id) {
     long hash = mix(namespace.getMostSignificantBits());
     hash = mix(hash ^ namespace.getLeastSignificantBits());
     hash = mix(hash ^ id.slice());

@@ -3,7 +3,7 @@ package io.curvefs.cache.memcached;
 import static java.util.stream.Collectors.joining;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -40,7 +40,7 @@ final class MemcachedServerPool implements AutoCloseable {
   private final Set<MemcachedNode> local = ConcurrentHashMap.newKeySet();
 
   @GuardedBy("this")
-  private final Map<MemcachedServer, MemcachedNode> nodes = new LinkedHashMap<>();
+  private final Map<WeightedMemcachedAddress, MemcachedNode> nodes = new LinkedHashMap<>();
 
   @GuardedBy("this")
   private boolean closed;
@@ -49,12 +49,12 @@ final class MemcachedServerPool implements AutoCloseable {
     this.options = options;
     this.background =
         new ScheduledThreadPoolExecutor(
-            THREADS, work -> DaemonThreads.daemon("curvefs-memcached", work));
+            THREADS, work -> AbandonableCallRunner.daemon("curvefs-memcached", work));
     background.setRemoveOnCancelPolicy(true);
   }
 
   /** Replaces the set of servers. Returns after one connection attempt to each new server. */
-  void setServers(Set<MemcachedServer> servers) {
+  void setServers(Set<WeightedMemcachedAddress> servers) {
     CompletableFuture<?>[] tried = change(servers).toArray(CompletableFuture[]::new);
     Duration waitMax = options.connectTimeout().plus(options.idleTimeout()).multipliedBy(2);
     try {
@@ -70,7 +70,7 @@ final class MemcachedServerPool implements AutoCloseable {
   }
 
   private synchronized List<CompletableFuture<@Nullable Void>> change(
-      Set<MemcachedServer> servers) {
+      Set<WeightedMemcachedAddress> servers) {
     List<CompletableFuture<@Nullable Void>> started = new ArrayList<>();
     if (closed) {
       return started;
@@ -79,7 +79,7 @@ final class MemcachedServerPool implements AutoCloseable {
       // so that a reader that detects a failure need not start a thread
       background.prestartAllCoreThreads();
     }
-    for (MemcachedServer server : servers) {
+    for (WeightedMemcachedAddress server : servers) {
       if (!nodes.containsKey(server)) {
         MemcachedNode node = new MemcachedNode(server, options, background);
         nodes.put(server, node);
@@ -100,7 +100,7 @@ final class MemcachedServerPool implements AutoCloseable {
     return started;
   }
 
-  private void locate(MemcachedServer server, MemcachedNode node) {
+  private void locate(WeightedMemcachedAddress server, MemcachedNode node) {
     if (server.isOnThisHost()) {
       synchronized (this) {
         if (all.contains(node)) {

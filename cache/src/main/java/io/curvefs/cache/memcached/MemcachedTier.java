@@ -1,9 +1,9 @@
 package io.curvefs.cache.memcached;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.TierCounters;
+import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
@@ -62,7 +62,7 @@ public final class MemcachedTier implements AutoCloseable {
   private final DownloadLeases leases;
 
   /** Blocks queued in {@link #storeQueue}, to avoid queuing one twice. */
-  private final Set<BlockId> offered = ConcurrentHashMap.newKeySet();
+  private final Set<SliceBlockId> offered = ConcurrentHashMap.newKeySet();
 
   /** Limits the bytes copied to the heap for in-flight stores. */
   private final Semaphore storeBytes;
@@ -70,8 +70,8 @@ public final class MemcachedTier implements AutoCloseable {
   private volatile MemcachedPartFormat format;
 
   private final MemcachedWarmupUsage warmupUsage = new MemcachedWarmupUsage();
-  private final TierCounters counters = new TierCounters();
-  private final WriteThrough writeThrough;
+  private final CacheTierCounters counters = new CacheTierCounters();
+  private final MemcachedWriteThrough writeThrough;
 
   /**
    * Creates a tier that initially has no servers.
@@ -97,7 +97,7 @@ public final class MemcachedTier implements AutoCloseable {
             "curvefs-memcached-fill",
             FILL_THREADS,
             Math.max(options.fillBytesMax(), burstBytes));
-    this.writeThrough = new WriteThrough(options.storeWaitMax(), counters);
+    this.writeThrough = new MemcachedWriteThrough(options.storeWaitMax(), counters);
     this.servers = new MemcachedServerPool(options);
     this.leases = new DownloadLeases(this, this::nodeOf, id -> format.leaseKey(id), leaseTimeouts);
   }
@@ -108,7 +108,7 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @param wanted the servers; empty disables the tier
    */
-  public void setServers(Collection<MemcachedServer> wanted) {
+  public void setServers(Collection<WeightedMemcachedAddress> wanted) {
     servers.setServers(Set.copyOf(wanted));
   }
 
@@ -118,7 +118,7 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @param key a 32-byte secret shared by all hosts of the file system
    */
-  public void signWith(byte[] key, GcmTag tag) {
+  public void signWith(byte[] key, GcmTagCalculator tag) {
     MemcachedPartFormat signed =
         MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key, tag));
     if (!signed.hasSameKeys(format)) {
@@ -136,7 +136,7 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /** Whether the block belongs to a server in service that runs on this host. */
-  public boolean isLocal(BlockId id) {
+  public boolean isLocal(SliceBlockId id) {
     return servers.isLocal(MemcachedPartLayout.hash(namespace, id));
   }
 
@@ -145,11 +145,11 @@ public final class MemcachedTier implements AutoCloseable {
     return (int) servers.all().stream().filter(MemcachedNode::isInService).count();
   }
 
-  private @Nullable MemcachedNode nodeOf(BlockId id) {
+  private @Nullable MemcachedNode nodeOf(SliceBlockId id) {
     return servers.find(MemcachedPartLayout.hash(namespace, id));
   }
 
-  private MemcachedNode serverOf(BlockId id) throws IOException {
+  private MemcachedNode serverOf(SliceBlockId id) throws IOException {
     return servers.require(MemcachedPartLayout.hash(namespace, id));
   }
 
@@ -158,7 +158,7 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @throws IOException only when interrupted
    */
-  public @Nullable PagedBytes read(BlockId id) throws IOException {
+  public @Nullable PagedBytes read(SliceBlockId id) throws IOException {
     PagedBytes content = load(id, 0, MemcachedPartLayout.count(id) - 1);
     count(content != null, id.length());
     return content;
@@ -171,7 +171,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @return bytes transferred, 0 on a miss
    * @throws IOException only when interrupted
    */
-  public int readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  public int readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
     if (length == 0) {
@@ -198,7 +198,7 @@ public final class MemcachedTier implements AutoCloseable {
   /**
    * Returns the verified content of parts {@code first} to {@code last}; null if it is unavailable.
    */
-  private @Nullable PagedBytes load(BlockId id, int first, int last) throws IOException {
+  private @Nullable PagedBytes load(SliceBlockId id, int first, int last) throws IOException {
     MemcachedNode node = nodeOf(id);
     if (node == null) {
       return null;
@@ -215,7 +215,7 @@ public final class MemcachedTier implements AutoCloseable {
                   bytes,
                   options.readWaitMax(),
                   pages -> fetch(node, id, first, last, pages)));
-    } catch (PartsMissingException | PagesExhaustedException e) {
+    } catch (MemcachedPartMissException | PagesExhaustedException e) {
       return null; // not a server fault; the fallback to the object store waits longer for pages
     } catch (InterruptedIOException e) {
       throw e; // not a server fault either
@@ -225,19 +225,20 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
-  private void fetch(MemcachedNode node, BlockId id, int first, int last, List<ByteBuffer> pages)
+  private void fetch(
+      MemcachedNode node, SliceBlockId id, int first, int last, List<ByteBuffer> pages)
       throws IOException {
     MemcachedPartFormat expected = format;
-    List<BlockPartReceiver> parts = new ArrayList<>();
+    List<MemcachedPartReceiver> parts = new ArrayList<>();
     for (int part = first; part <= last; part++) {
       parts.add(
-          new BlockPartReceiver(
+          new MemcachedPartReceiver(
               expected, id, part, MemcachedPartLayout.pagesOf(pages, part - first)));
     }
     node.get(parts);
     List<String> damaged = new ArrayList<>();
     boolean whole = true;
-    for (BlockPartReceiver part : parts) {
+    for (MemcachedPartReceiver part : parts) {
       boolean good = part.isValid();
       whole &= good;
       if (part.isPresent() && !good) {
@@ -249,7 +250,7 @@ public final class MemcachedTier implements AutoCloseable {
       node.withConnection(connection -> connection.delete(damaged));
     }
     if (!whole) {
-      throw new PartsMissingException("incomplete data for block " + id);
+      throw new MemcachedPartMissException("incomplete data for block " + id);
     }
     pages.forEach(page -> page.position(page.limit()));
   }
@@ -258,7 +259,7 @@ public final class MemcachedTier implements AutoCloseable {
    * Queues a block for a background store, or drops it if no server is in service or the queue is
    * full. Never blocks. The caller keeps its own reference.
    */
-  public void offer(BlockId id, PagedBytes content) {
+  public void offer(SliceBlockId id, PagedBytes content) {
     if (nodeOf(id) == null) {
       if (isEnabled()) {
         counters.drops.increment();
@@ -275,7 +276,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @param content must stay valid until the future completes
    * @return completes normally once the block is stored or given up
    */
-  public CompletableFuture<@Nullable Void> writeThrough(BlockId id, List<ByteBuffer> content) {
+  public CompletableFuture<@Nullable Void> writeThrough(SliceBlockId id, List<ByteBuffer> content) {
     if (nodeOf(id) == null) {
       if (isEnabled()) {
         counters.drops.increment();
@@ -297,7 +298,7 @@ public final class MemcachedTier implements AutoCloseable {
    * Stores a block that was downloaded under a lease, and releases the lease. If the queue is full
    * and other hosts wait for the block, the calling thread stores it instead of dropping it.
    */
-  public void offer(BlockId id, PagedBytes content, DownloadLeases.Lease lease) {
+  public void offer(SliceBlockId id, PagedBytes content, DownloadLeases.Lease lease) {
     Runnable store = () -> lease.finish(storeOffered(id, content));
     if (storeQueue.offer(content, store)) {
       return;
@@ -311,7 +312,7 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   @CanIgnoreReturnValue
-  private boolean storeOffered(BlockId id, PagedBytes content) {
+  private boolean storeOffered(SliceBlockId id, PagedBytes content) {
     try {
       store(serverOf(id), id, content);
       return true;
@@ -333,7 +334,7 @@ public final class MemcachedTier implements AutoCloseable {
    * same one after it recovers. A brief stall then only delays the warmup, and no block is loaded
    * twice.
    */
-  private <T> T withFailover(BlockId id, ServerRequest<T> request) throws IOException {
+  private <T> T withFailover(SliceBlockId id, ServerRequest<T> request) throws IOException {
     long hash = MemcachedPartLayout.hash(namespace, id);
     try {
       return request.sendTo(servers.await(hash));
@@ -350,7 +351,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws CacheFullException if the job would evict blocks that it stored earlier
    * @throws IOException if no server responds
    */
-  public void requireSpace(BlockId id, int job) throws IOException {
+  public void requireSpace(SliceBlockId id, int job) throws IOException {
     warmupUsage.requireSpace(
         job, servers.await(MemcachedPartLayout.hash(namespace, id)), id.length());
   }
@@ -364,7 +365,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws IOException if no server responds, or one rejects the block; the message includes the
    *     server and its response
    */
-  public void store(BlockId id, PagedBytes content, int job) throws IOException {
+  public void store(SliceBlockId id, PagedBytes content, int job) throws IOException {
     withFailover(
         id,
         node -> {
@@ -380,7 +381,7 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /** Charges an already cached block to a warmup job's usage of its server. */
-  public void recordPresent(BlockId id, int job) {
+  public void recordPresent(SliceBlockId id, int job) {
     MemcachedNode node = nodeOf(id);
     if (node != null) {
       warmupUsage.recordPresent(job, node, id.length());
@@ -402,11 +403,12 @@ public final class MemcachedTier implements AutoCloseable {
     warmupUsage.release(job);
   }
 
-  private void store(MemcachedNode node, BlockId id, PagedBytes content) throws IOException {
+  private void store(MemcachedNode node, SliceBlockId id, PagedBytes content) throws IOException {
     store(node, id, content.buffers());
   }
 
-  private void store(MemcachedNode node, BlockId id, List<ByteBuffer> content) throws IOException {
+  private void store(MemcachedNode node, SliceBlockId id, List<ByteBuffer> content)
+      throws IOException {
     acquireStoreBytes(id.length());
     try {
       node.store(format, id, content);
@@ -432,7 +434,7 @@ public final class MemcachedTier implements AutoCloseable {
   /**
    * Returns whether a server has every part of the block, for a warmup. No content is transferred.
    */
-  public boolean contains(BlockId id) throws IOException {
+  public boolean contains(SliceBlockId id) throws IOException {
     return isEnabled()
         && !withFailover(id, node -> BlockPresence.on(node, format, List.of(id))).isEmpty();
   }
@@ -443,16 +445,16 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @throws IOException if a server does not respond
    */
-  public Set<BlockId> present(Collection<BlockId> ids) throws IOException {
+  public Set<SliceBlockId> present(Collection<SliceBlockId> ids) throws IOException {
     if (!isEnabled()) {
       return Set.of();
     }
-    Map<MemcachedNode, List<BlockId>> byNode = new LinkedHashMap<>();
-    for (BlockId id : ids) {
+    Map<MemcachedNode, List<SliceBlockId>> byNode = new LinkedHashMap<>();
+    for (SliceBlockId id : ids) {
       byNode.computeIfAbsent(serverOf(id), node -> new ArrayList<>()).add(id);
     }
-    Set<BlockId> present = new HashSet<>();
-    for (Map.Entry<MemcachedNode, List<BlockId>> asked : byNode.entrySet()) {
+    Set<SliceBlockId> present = new HashSet<>();
+    for (Map.Entry<MemcachedNode, List<SliceBlockId>> asked : byNode.entrySet()) {
       present.addAll(BlockPresence.on(asked.getKey(), format, asked.getValue()));
     }
     return present;
@@ -463,14 +465,14 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @return whether any part of it was cached
    */
-  public boolean evict(BlockId id) throws IOException {
+  public boolean evict(SliceBlockId id) throws IOException {
     return serverOf(id)
         .withConnection(connection -> connection.delete(format.keys(id)))
         .contains(true);
   }
 
   /** The capacity of each server in service. Sends no request. */
-  public List<ServerCapacity> capacities() {
+  public List<MemcachedServerCapacity> capacities() {
     return servers.all().stream()
         .filter(MemcachedNode::isInService)
         .map(MemcachedNode::capacity)

@@ -9,11 +9,11 @@ import java.io.IOException;
 final class MemcachedUnavailableException extends IOException {
   private static final long serialVersionUID = 1;
 
-  MemcachedUnavailableException(MemcachedServer server, Throwable why) {
+  MemcachedUnavailableException(WeightedMemcachedAddress server, Throwable why) {
     super("memcached server " + server + ": " + describe(why), why);
   }
 
-  MemcachedUnavailableException(MemcachedServer server, String why) {
+  MemcachedUnavailableException(WeightedMemcachedAddress server, String why) {
     super("memcached server " + server + ": " + why);
   }
 

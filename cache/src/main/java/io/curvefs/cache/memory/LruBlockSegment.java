@@ -1,7 +1,7 @@
 package io.curvefs.cache.memory;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
 import java.util.LinkedHashMap;
 import java.util.Objects;
@@ -17,26 +17,27 @@ final class LruBlockSegment {
   private final long bytesMax;
 
   /** Receives an evicted block and ownership of its reference. */
-  private final BiConsumer<BlockId, PagedBytes> onEvict;
+  private final BiConsumer<SliceBlockId, PagedBytes> onEvict;
 
   @GuardedBy("this")
-  private final LinkedHashMap<BlockId, PagedBytes> blocks = new LinkedHashMap<>(16, 0.75f, true);
+  private final LinkedHashMap<SliceBlockId, PagedBytes> blocks =
+      new LinkedHashMap<>(16, 0.75f, true);
 
   @GuardedBy("this")
   private long bytes;
 
-  LruBlockSegment(long bytesMax, BiConsumer<BlockId, PagedBytes> onEvict) {
+  LruBlockSegment(long bytesMax, BiConsumer<SliceBlockId, PagedBytes> onEvict) {
     this.bytesMax = bytesMax;
     this.onEvict = onEvict;
   }
 
   /** Returns the content with a reference for the caller, or null. */
-  synchronized @Nullable PagedBytes read(BlockId id) {
+  synchronized @Nullable PagedBytes read(SliceBlockId id) {
     PagedBytes content = blocks.get(id);
     return content == null ? null : content.retain();
   }
 
-  synchronized boolean contains(BlockId id) {
+  synchronized boolean contains(SliceBlockId id) {
     return blocks.containsKey(id);
   }
 
@@ -48,7 +49,7 @@ final class LruBlockSegment {
    * Adds a block and takes ownership of the caller's reference; returns false if the block is
    * already present.
    */
-  synchronized boolean add(BlockId id, PagedBytes content) {
+  synchronized boolean add(SliceBlockId id, PagedBytes content) {
     if (blocks.putIfAbsent(id, content) != null) {
       return false;
     }
@@ -60,7 +61,7 @@ final class LruBlockSegment {
   }
 
   /** Removes a block and returns its content with this cache's reference, or null if absent. */
-  synchronized @Nullable PagedBytes remove(BlockId id) {
+  synchronized @Nullable PagedBytes remove(SliceBlockId id) {
     PagedBytes content = blocks.remove(id);
     if (content != null) {
       bytes -= content.heldBytes();
@@ -69,11 +70,11 @@ final class LruBlockSegment {
   }
 
   /** Evicts the least recently used block to {@code to}; returns false if the cache is empty. */
-  synchronized boolean evictOldest(BiConsumer<BlockId, PagedBytes> to) {
+  synchronized boolean evictOldest(BiConsumer<SliceBlockId, PagedBytes> to) {
     if (blocks.isEmpty()) {
       return false;
     }
-    BlockId oldest = blocks.keySet().iterator().next();
+    SliceBlockId oldest = blocks.keySet().iterator().next();
     to.accept(oldest, Objects.requireNonNull(remove(oldest)));
     return true;
   }

@@ -4,8 +4,8 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.github.benmanes.caffeine.cache.Policy;
 import com.github.benmanes.caffeine.cache.RemovalCause;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.TierCounters;
+import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -33,13 +33,13 @@ public final class MemoryTier implements AutoCloseable {
   private final PagePool pool;
   private final ReadAheadBuffer readAhead;
   private final LruBlockSegment recent;
-  private final Cache<BlockId, PagedBytes> frequent;
-  private final Policy.Eviction<BlockId, PagedBytes> frequentEviction;
+  private final Cache<SliceBlockId, PagedBytes> frequent;
+  private final Policy.Eviction<SliceBlockId, PagedBytes> frequentEviction;
   private final PagePool.PageReclaimer reclaimer =
       pages -> reclaim((long) pages * PagePool.PAGE_BYTES);
   private volatile boolean closed;
 
-  private final TierCounters counters = new TierCounters();
+  private final CacheTierCounters counters = new CacheTierCounters();
   private final LongAdder heldBytes = new LongAdder();
 
   /** A tier whose read-ahead buffer is three eighths the size of its cache. */
@@ -63,7 +63,7 @@ public final class MemoryTier implements AutoCloseable {
     this.frequent =
         Caffeine.newBuilder()
             .maximumWeight(bytesMax - bytesMax / 2)
-            .weigher((BlockId id, PagedBytes content) -> content.heldBytes())
+            .weigher((SliceBlockId id, PagedBytes content) -> content.heldBytes())
             // synchronous, so that pages are free when the evicting call returns
             .executor(Runnable::run)
             .removalListener(this::onRemoval)
@@ -79,7 +79,7 @@ public final class MemoryTier implements AutoCloseable {
    *
    * @param bytesWanted how many bytes the reader will use, for the statistics
    */
-  public @Nullable PagedBytes read(BlockId id, int bytesWanted) {
+  public @Nullable PagedBytes read(SliceBlockId id, int bytesWanted) {
     PagedBytes content = find(id);
     counters.recordRead(content != null, bytesWanted);
     if (content != null) {
@@ -89,7 +89,7 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Like {@link #read}, but not counted; for rechecking after a miss. */
-  public @Nullable PagedBytes find(BlockId id) {
+  public @Nullable PagedBytes find(SliceBlockId id) {
     PagedBytes content = readAhead.find(id);
     if (content == null) {
       content = recent.read(id);
@@ -102,7 +102,7 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Whether the tier has the block. Does not count as a read. */
-  public boolean contains(BlockId id) {
+  public boolean contains(SliceBlockId id) {
     return readAhead.contains(id) || recent.contains(id) || frequent.asMap().containsKey(id);
   }
 
@@ -112,11 +112,11 @@ public final class MemoryTier implements AutoCloseable {
    *
    * @return false if other streams occupy the read-ahead buffer
    */
-  public boolean reserveAhead(BlockId id) {
+  public boolean reserveAhead(SliceBlockId id) {
     return readAhead.reserve(id);
   }
 
-  public boolean isReserved(BlockId id) {
+  public boolean isReserved(SliceBlockId id) {
     return readAhead.isReserved(id);
   }
 
@@ -126,12 +126,12 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Keeps the reservations of a slow but active stream from expiring. */
-  public void renewAhead(Collection<BlockId> ids) {
+  public void renewAhead(Collection<SliceBlockId> ids) {
     readAhead.renew(ids);
   }
 
   /** Releases a reservation, if there is one, and moves its block to the cache. */
-  public void releaseAhead(BlockId id) {
+  public void releaseAhead(SliceBlockId id) {
     readAhead.release(id);
   }
 
@@ -141,12 +141,12 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Counts bytes of a block as read by a caller that did not get it from {@link #read}. */
-  public void recordConsumed(BlockId id, int bytes) {
+  public void recordConsumed(SliceBlockId id, int bytes) {
     readAhead.recordConsumed(id, bytes);
   }
 
   /** Caches a block. The tier takes its own reference. */
-  public void put(BlockId id, PagedBytes content) {
+  public void put(SliceBlockId id, PagedBytes content) {
     heldBytes.add(content.heldBytes());
     if (!readAhead.fill(id, content)) {
       addToRecent(id, content.retain());
@@ -160,13 +160,13 @@ public final class MemoryTier implements AutoCloseable {
     }
   }
 
-  private void addToRecent(BlockId id, PagedBytes content) {
+  private void addToRecent(SliceBlockId id, PagedBytes content) {
     if (frequent.asMap().containsKey(id) || !recent.add(id, content)) {
       releaseContent(content);
     }
   }
 
-  private void addToFrequent(BlockId id, PagedBytes content) {
+  private void addToFrequent(SliceBlockId id, PagedBytes content) {
     // Not put(): replacing a value with itself would not notify the listener, which would leak a
     // reference.
     if (frequent.asMap().putIfAbsent(id, content) != null) {
@@ -190,11 +190,11 @@ public final class MemoryTier implements AutoCloseable {
   private long reclaimCached(long bytes) {
     long freed = 0;
     while (freed < bytes) {
-      List<Map.Entry<BlockId, PagedBytes>> coldest = coldest(bytes - freed);
+      List<Map.Entry<SliceBlockId, PagedBytes>> coldest = coldest(bytes - freed);
       if (coldest.isEmpty()) {
         break;
       }
-      for (Map.Entry<BlockId, PagedBytes> block : coldest) {
+      for (Map.Entry<SliceBlockId, PagedBytes> block : coldest) {
         freed += evict(block.getKey(), block.getValue());
       }
     }
@@ -211,10 +211,10 @@ public final class MemoryTier implements AutoCloseable {
     return freedRecent[0];
   }
 
-  private List<Map.Entry<BlockId, PagedBytes>> coldest(long bytes) {
+  private List<Map.Entry<SliceBlockId, PagedBytes>> coldest(long bytes) {
     return frequentEviction.coldest(
         entries -> {
-          List<Map.Entry<BlockId, PagedBytes>> enough = new ArrayList<>();
+          List<Map.Entry<SliceBlockId, PagedBytes>> enough = new ArrayList<>();
           long[] found = {0};
           entries
               .takeWhile(entry -> found[0] < bytes)
@@ -228,7 +228,7 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Evicts one block and returns the bytes of pages freed immediately. */
-  private int evict(BlockId id, PagedBytes content) {
+  private int evict(SliceBlockId id, PagedBytes content) {
     // Retain briefly, so that the last reference is released here and not in the removal listener.
     if (!content.tryRetain()) {
       return 0;
@@ -240,7 +240,7 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Removes one block. */
-  public void invalidate(BlockId id) {
+  public void invalidate(SliceBlockId id) {
     readAhead.release(id);
     PagedBytes content = recent.remove(id);
     if (content != null) {
@@ -275,7 +275,8 @@ public final class MemoryTier implements AutoCloseable {
     clear();
   }
 
-  private void onRemoval(@Nullable BlockId id, @Nullable PagedBytes content, RemovalCause cause) {
+  private void onRemoval(
+      @Nullable SliceBlockId id, @Nullable PagedBytes content, RemovalCause cause) {
     if (content != null) {
       if (cause.wasEvicted()) {
         counters.evictions.increment();

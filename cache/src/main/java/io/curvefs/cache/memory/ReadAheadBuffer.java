@@ -2,7 +2,7 @@ package io.curvefs.cache.memory;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.time.Duration;
@@ -40,11 +40,11 @@ final class ReadAheadBuffer {
   private final LongSupplier nanoTime;
 
   /** Receives a released block and ownership of its reference. Called under this lock. */
-  private final BiConsumer<BlockId, PagedBytes> onRelease;
+  private final BiConsumer<SliceBlockId, PagedBytes> onRelease;
 
   /** Least recently used first. */
   @GuardedBy("this")
-  private final LinkedHashMap<BlockId, BufferReservation> blocks =
+  private final LinkedHashMap<SliceBlockId, BufferReservation> blocks =
       new LinkedHashMap<>(16, 0.75f, true);
 
   @GuardedBy("this")
@@ -53,7 +53,8 @@ final class ReadAheadBuffer {
   @GuardedBy("this")
   private int filled;
 
-  ReadAheadBuffer(long bytesMax, LongSupplier nanoTime, BiConsumer<BlockId, PagedBytes> onRelease) {
+  ReadAheadBuffer(
+      long bytesMax, LongSupplier nanoTime, BiConsumer<SliceBlockId, PagedBytes> onRelease) {
     this.bytesMax = bytesMax;
     this.nanoTime = nanoTime;
     this.onRelease = onRelease;
@@ -64,7 +65,7 @@ final class ReadAheadBuffer {
   }
 
   /** Returns whether the block has a reservation now. */
-  synchronized boolean reserve(BlockId id) {
+  synchronized boolean reserve(SliceBlockId id) {
     if (use(id) != null) {
       return true;
     }
@@ -83,7 +84,7 @@ final class ReadAheadBuffer {
 
   @GuardedBy("this")
   @CanIgnoreReturnValue
-  private @Nullable BufferReservation use(BlockId id) {
+  private @Nullable BufferReservation use(SliceBlockId id) {
     BufferReservation entry = blocks.get(id);
     if (entry != null) {
       entry.usedNanos = nanoTime.getAsLong();
@@ -91,18 +92,18 @@ final class ReadAheadBuffer {
     return entry;
   }
 
-  synchronized void renew(Collection<BlockId> ids) {
-    for (BlockId id : ids) {
+  synchronized void renew(Collection<SliceBlockId> ids) {
+    for (SliceBlockId id : ids) {
       use(id);
     }
   }
 
-  synchronized boolean isReserved(BlockId id) {
+  synchronized boolean isReserved(SliceBlockId id) {
     return blocks.containsKey(id);
   }
 
   /** Stores a block and retains it, if it has a reservation that is not yet filled. */
-  synchronized boolean fill(BlockId id, PagedBytes content) {
+  synchronized boolean fill(SliceBlockId id, PagedBytes content) {
     BufferReservation entry = use(id);
     if (entry == null || entry.content != null) {
       return false;
@@ -112,19 +113,19 @@ final class ReadAheadBuffer {
     return true;
   }
 
-  synchronized boolean contains(BlockId id) {
+  synchronized boolean contains(SliceBlockId id) {
     BufferReservation entry = use(id);
     return entry != null && entry.content != null;
   }
 
   /** Returns the content with a reference for the caller, or null. */
-  synchronized @Nullable PagedBytes find(BlockId id) {
+  synchronized @Nullable PagedBytes find(SliceBlockId id) {
     BufferReservation entry = use(id);
     return entry == null || entry.content == null ? null : entry.content.retain();
   }
 
   /** Counts bytes as read, and releases the block once all have been read. */
-  synchronized void recordConsumed(BlockId id, int bytes) {
+  synchronized void recordConsumed(SliceBlockId id, int bytes) {
     BufferReservation entry = use(id);
     if (entry != null) {
       entry.bytesRead += bytes;
@@ -134,7 +135,7 @@ final class ReadAheadBuffer {
     }
   }
 
-  synchronized void release(BlockId id) {
+  synchronized void release(SliceBlockId id) {
     BufferReservation entry = blocks.remove(id);
     if (entry != null) {
       reservedBytes -= entry.heldBytes;
@@ -150,7 +151,7 @@ final class ReadAheadBuffer {
     if (blocks.isEmpty()) {
       return false;
     }
-    Map.Entry<BlockId, BufferReservation> oldest = blocks.entrySet().iterator().next();
+    Map.Entry<SliceBlockId, BufferReservation> oldest = blocks.entrySet().iterator().next();
     if (nanoTime.getAsLong() - oldest.getValue().usedNanos < idle.toNanos()) {
       return false;
     }

@@ -52,7 +52,7 @@ public final class TierWriteQueue implements AutoCloseable {
     this.destinationName = destinationName;
     this.bytesMax = bytesMax;
     // The queue is bounded by bytesMax and by the number of synchronous callers.
-    this.threads = DaemonThreads.pool(threadName, threadsMax, new LinkedBlockingQueue<>());
+    this.threads = AbandonableCallRunner.pool(threadName, threadsMax, new LinkedBlockingQueue<>());
   }
 
   /** Work, and a cleanup action that runs whether the work was executed or dropped. */

@@ -3,7 +3,7 @@ package io.curvefs.cache.tier;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.time.Duration;
 
 /**
@@ -22,14 +22,14 @@ final class PartialReadTracker {
   /** Entries expire, because a warmup may never reach a block that it announced. */
   private static final Duration EXPIRY = Duration.ofMinutes(1);
 
-  private final Cache<BlockId, Integer> bytes =
+  private final Cache<SliceBlockId, Integer> bytes =
       Caffeine.newBuilder()
           .maximumSize(COUNTED_MAX)
           .expireAfterWrite(EXPIRY)
           .executor(Runnable::run)
           .build();
 
-  private final Cache<BlockId, Boolean> streamed =
+  private final Cache<SliceBlockId, Boolean> streamed =
       Caffeine.newBuilder()
           .maximumSize(STREAMED_MAX)
           .expireAfterAccess(EXPIRY)
@@ -41,20 +41,20 @@ final class PartialReadTracker {
    *
    * @param fillsDisk whether loading the block would add it to the disk cache
    */
-  boolean isWorthLoading(BlockId id, int length, boolean fillsDisk) {
+  boolean isWorthLoading(SliceBlockId id, int length, boolean fillsDisk) {
     // A block that the disk cache will keep is loaded at its 33rd miss at the latest.
     int counted =
-        fillsDisk && id.length() == BlockId.BYTES_MAX ? Math.max(length, LARGE_BYTES) : length;
+        fillsDisk && id.length() == SliceBlockId.BYTES_MAX ? Math.max(length, LARGE_BYTES) : length;
     return count(id, counted) > id.length() / 2;
   }
 
   @CanIgnoreReturnValue
-  int count(BlockId id, int length) {
+  int count(SliceBlockId id, int length) {
     return bytes.asMap().merge(id, length, (before, more) -> Math.min(before + more, id.length()));
   }
 
   /** A warmup will load the block, so a single large range makes it worth loading now. */
-  void expect(BlockId id) {
+  void expect(SliceBlockId id) {
     int almostHalf = id.length() / 2 - LARGE_BYTES + 1;
     if (almostHalf > 0) {
       bytes.put(id, almostHalf);
@@ -65,15 +65,15 @@ final class PartialReadTracker {
    * Records that a stream started reading the block in ranges; loading it whole later would fetch
    * those bytes twice.
    */
-  void streamInRanges(BlockId id) {
+  void streamInRanges(SliceBlockId id) {
     streamed.put(id, true);
   }
 
-  boolean isStreamedInRanges(BlockId id) {
+  boolean isStreamedInRanges(SliceBlockId id) {
     return streamed.getIfPresent(id) != null;
   }
 
-  void invalidate(BlockId id) {
+  void invalidate(SliceBlockId id) {
     bytes.invalidate(id);
   }
 

@@ -1,8 +1,8 @@
 package io.curvefs.cache.tier;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -14,15 +14,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 
-/** Runs prefetches, each block once, on as many threads as the {@link LoadScheduler} admits. */
+/**
+ * Runs prefetches, each block once, on as many threads as the {@link BackgroundFetchScheduler}
+ * admits.
+ */
 final class Prefetcher implements AutoCloseable {
   static final Duration STOP_TIMEOUT = Duration.ofSeconds(5);
 
   private static final int IDLE_SECONDS_MAX = 10;
 
-  private final LoadScheduler scheduler;
+  private final BackgroundFetchScheduler scheduler;
   private final int pendingMax;
-  private final Consumer<BlockId> work;
+  private final Consumer<SliceBlockId> work;
   private final Duration stopTimeout;
   private final ThreadPoolExecutor threads =
       new ThreadPoolExecutor(
@@ -31,8 +34,8 @@ final class Prefetcher implements AutoCloseable {
           IDLE_SECONDS_MAX,
           TimeUnit.SECONDS,
           new SynchronousQueue<>(),
-          task -> DaemonThreads.daemon("curvefs-prefetch", task));
-  private final Set<BlockId> pending = ConcurrentHashMap.newKeySet();
+          task -> AbandonableCallRunner.daemon("curvefs-prefetch", task));
+  private final Set<SliceBlockId> pending = ConcurrentHashMap.newKeySet();
   private final LongAdder dropped = new LongAdder();
 
   /**
@@ -42,7 +45,10 @@ final class Prefetcher implements AutoCloseable {
    * @param stopTimeout how long {@link #close} waits for hung work
    */
   Prefetcher(
-      LoadScheduler scheduler, int pendingMax, Consumer<BlockId> work, Duration stopTimeout) {
+      BackgroundFetchScheduler scheduler,
+      int pendingMax,
+      Consumer<SliceBlockId> work,
+      Duration stopTimeout) {
     this.scheduler = scheduler;
     this.pendingMax = pendingMax;
     this.work = work;
@@ -51,7 +57,7 @@ final class Prefetcher implements AutoCloseable {
 
   /** Returns false if too many blocks are pending. */
   @CanIgnoreReturnValue
-  boolean submit(BlockId id) {
+  boolean submit(SliceBlockId id) {
     if (pending.size() >= pendingMax) {
       return pending.contains(id);
     }
@@ -61,7 +67,7 @@ final class Prefetcher implements AutoCloseable {
     return true;
   }
 
-  private boolean start(BlockId id) {
+  private boolean start(SliceBlockId id) {
     try {
       threads.execute(() -> run(id));
       return true;
@@ -73,7 +79,7 @@ final class Prefetcher implements AutoCloseable {
     }
   }
 
-  private void run(BlockId id) {
+  private void run(SliceBlockId id) {
     try {
       work.accept(id);
     } finally {
@@ -97,9 +103,9 @@ final class Prefetcher implements AutoCloseable {
   @Override
   public void close() {
     try {
-      DaemonThreads.await(
+      AbandonableCallRunner.await(
           "prefetching",
-          DaemonThreads.start("curvefs-prefetch-end", this::stopThreads),
+          AbandonableCallRunner.start("curvefs-prefetch-end", this::stopThreads),
           stopTimeout);
     } catch (IOException e) {
       // The remaining daemon threads end with the process.

@@ -1,6 +1,6 @@
 package io.curvefs.cache.tier;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -40,7 +40,7 @@ final class SingleFlight {
   }
 
   private final Predicate<Thread> stuck;
-  private final ConcurrentMap<BlockId, InFlightLoad> flights = new ConcurrentHashMap<>();
+  private final ConcurrentMap<SliceBlockId, InFlightLoad> flights = new ConcurrentHashMap<>();
 
   /**
    * Creates an instance.
@@ -53,7 +53,7 @@ final class SingleFlight {
   }
 
   /** Returns the content with a reference for the caller, loaded by this thread or another one. */
-  PagedBytes load(BlockId id, BlockLoader loader) throws IOException {
+  PagedBytes load(SliceBlockId id, BlockLoader loader) throws IOException {
     while (true) {
       InFlightLoad mine = new InFlightLoad();
       InFlightLoad flight = flights.compute(id, (key, current) -> joinOrStart(current, mine));
@@ -64,12 +64,12 @@ final class SingleFlight {
     }
   }
 
-  boolean isLoading(BlockId id) {
+  boolean isLoading(SliceBlockId id) {
     return flights.containsKey(id);
   }
 
   /** Returns the number of threads waiting for another thread to load the block. */
-  int waiters(BlockId id) {
+  int waiters(SliceBlockId id) {
     InFlightLoad flight = flights.get(id);
     return flight == null ? 0 : flight.waiters;
   }
@@ -83,7 +83,7 @@ final class SingleFlight {
     return current;
   }
 
-  private PagedBytes runLoad(BlockId id, InFlightLoad flight, BlockLoader loader)
+  private PagedBytes runLoad(SliceBlockId id, InFlightLoad flight, BlockLoader loader)
       throws IOException {
     PagedBytes content;
     try {
@@ -109,7 +109,7 @@ final class SingleFlight {
    * Waits for another thread's load without a timeout, because loaders time out unless they hang.
    * Returns null if that thread was interrupted or is hung.
    */
-  private @Nullable PagedBytes await(BlockId id, InFlightLoad flight) throws IOException {
+  private @Nullable PagedBytes await(SliceBlockId id, InFlightLoad flight) throws IOException {
     try {
       while (true) {
         try {

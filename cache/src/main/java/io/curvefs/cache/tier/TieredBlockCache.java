@@ -2,21 +2,21 @@ package io.curvefs.cache.tier;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.BlockSource;
+import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.CacheStatistics;
-import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.LeaseStatistics;
-import io.curvefs.cache.LocalFileCopy;
+import io.curvefs.cache.CachedPlainFile;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.DownloadLeaseStatistics;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierStatistics;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.page.PagedBytesRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -38,9 +38,9 @@ public final class TieredBlockCache implements BlockCache {
   private final @Nullable MemcachedTier memcached;
   private final TieredCacheOptions options;
   private final SingleFlight flights;
-  private final LoadScheduler scheduler;
+  private final BackgroundFetchScheduler scheduler;
   private final Prefetcher prefetcher;
-  private final RemoteLoader remote;
+  private final LocalCacheMissLoader remote;
   private final TieredWarmupCache warmups;
   private final PartialReadTracker partialReads = new PartialReadTracker();
 
@@ -65,7 +65,7 @@ public final class TieredBlockCache implements BlockCache {
       MemoryTier memory,
       @Nullable DiskTier disk,
       @Nullable MemcachedTier memcached,
-      BlockSource source,
+      CacheMissBlockLoader source,
       TieredCacheOptions options) {
     this.pool = pool;
     this.memory = memory;
@@ -73,37 +73,38 @@ public final class TieredBlockCache implements BlockCache {
     this.memcached = memcached;
     this.options = options;
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
-    this.scheduler = new LoadScheduler(options.prefetchThreads());
+    this.scheduler = new BackgroundFetchScheduler(options.prefetchThreads());
     this.prefetcher =
         new Prefetcher(
             scheduler,
             options.prefetchThreads() + options.prefetchQueueMax(),
             this::fetchAhead,
             Prefetcher.STOP_TIMEOUT);
-    this.remote = new RemoteLoader(pool, memcached, source, options, scheduler, partialReads);
+    this.remote =
+        new LocalCacheMissLoader(pool, memcached, source, options, scheduler, partialReads);
     this.warmups =
         new TieredWarmupCache(
             memory, disk, memcached, remote, options, flights, scheduler, partialReads);
   }
 
   /** The same tiers, for warmups. */
-  public WarmupTiers tiers() {
+  public WarmupCacheAccess tiers() {
     return warmups;
   }
 
   @Override
-  public PagedBytes read(BlockId id, int bytesWanted) throws IOException {
+  public PagedBytes read(SliceBlockId id, int bytesWanted) throws IOException {
     PagedBytes content = memory.read(id, bytesWanted);
     return content != null ? content : loadOrJoin(id, bytesWanted);
   }
 
   @Override
-  public boolean isOnDisk(BlockId id) {
+  public boolean isOnDisk(SliceBlockId id) {
     return disk != null && disk.contains(id);
   }
 
   @Override
-  public void readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
     if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
@@ -123,18 +124,18 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public @Nullable PagedRange borrow(BlockId id, int offset, int length) {
+  public @Nullable PagedBytesRange borrow(SliceBlockId id, int offset, int length) {
     PagedBytes content = memory.contains(id) ? memory.read(id, length) : null;
-    return content == null ? null : new PagedRange(content, offset, length);
+    return content == null ? null : new PagedBytesRange(content, offset, length);
   }
 
   @Override
-  public boolean isInMemory(BlockId id) {
+  public boolean isInMemory(SliceBlockId id) {
     return memory.contains(id);
   }
 
   @Override
-  public void readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void readSequential(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
     if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
@@ -167,23 +168,23 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   /** Waits for a block that another thread is loading; null if none is. */
-  private @Nullable PagedBytes findInFlight(BlockId id, int bytesWanted) throws IOException {
+  private @Nullable PagedBytes findInFlight(SliceBlockId id, int bytesWanted) throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
     return content == null && flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : content;
   }
 
   /** Loads without a reservation leave pages for cache hits, which must not wait for the store. */
-  private boolean hasPlentyOfPages(BlockId id) {
+  private boolean hasPlentyOfPages(SliceBlockId id) {
     return pool.shortage() == 0
         && pool.available() - pool.capacity() / 16 >= PagePool.pagesFor(id.length());
   }
 
-  private boolean hasSparePages(BlockId id) {
+  private boolean hasSparePages(SliceBlockId id) {
     return pool.shortage() == 0 && pool.available() >= PagePool.pagesFor(id.length());
   }
 
   /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
-  private @Nullable PagedBytes loadThroughDisk(BlockId id) throws IOException {
+  private @Nullable PagedBytes loadThroughDisk(SliceBlockId id) throws IOException {
     DiskTier to = disk;
     if (to == null || diskRejectsUntil - System.nanoTime() > 0 || !hasPlentyOfPages(id)) {
       return null;
@@ -199,11 +200,12 @@ public final class TieredBlockCache implements BlockCache {
         });
   }
 
-  private boolean readRangeFromDisk(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  private boolean readRangeFromDisk(SliceBlockId id, int offset, ByteBuffer dst)
+      throws IOException {
     return disk != null && disk.readRange(id, offset, dst);
   }
 
-  private PagedBytes loadOrJoin(BlockId id, int bytesWanted) throws IOException {
+  private PagedBytes loadOrJoin(SliceBlockId id, int bytesWanted) throws IOException {
     PagedBytes content = flights.load(id, () -> load(id));
     memory.recordConsumed(id, bytesWanted);
     return content;
@@ -213,7 +215,7 @@ public final class TieredBlockCache implements BlockCache {
    * Loads a block from the lower tiers, or else from the source. Runs on one thread per block at a
    * time.
    */
-  private PagedBytes load(BlockId id) throws IOException {
+  private PagedBytes load(SliceBlockId id) throws IOException {
     // another load may have finished just before this one started
     PagedBytes content = memory.find(id);
     if (content == null) {
@@ -224,7 +226,7 @@ public final class TieredBlockCache implements BlockCache {
     return content;
   }
 
-  private PagedBytes loadFromLowerTiers(BlockId id) throws IOException {
+  private PagedBytes loadFromLowerTiers(SliceBlockId id) throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
     if (content == null && disk != null) {
       content = disk.read(id);
@@ -239,12 +241,12 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   /** Whether a copy on disk would only repeat that of a memcached server on this host. */
-  private boolean isDuplicate(BlockId id, boolean goesToMemcached) {
+  private boolean isDuplicate(SliceBlockId id, boolean goesToMemcached) {
     return goesToMemcached && !options.localToDisk() && memcached != null && memcached.isLocal(id);
   }
 
   @Override
-  public void prefetch(BlockId id) {
+  public void prefetch(SliceBlockId id) {
     if (memory.contains(id) || flights.isLoading(id) || partialReads.isStreamedInRanges(id)) {
       return;
     }
@@ -256,7 +258,7 @@ public final class TieredBlockCache implements BlockCache {
     }
   }
 
-  private void fetchAhead(BlockId id) {
+  private void fetchAhead(SliceBlockId id) {
     if (!memory.isReserved(id) || memory.contains(id) || flights.isLoading(id)) {
       return; // released while queued, or the reader loaded it first
     }
@@ -269,12 +271,12 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public void release(BlockId id) {
+  public void release(SliceBlockId id) {
     memory.releaseAhead(id);
   }
 
   @Override
-  public void renew(Collection<BlockId> ids) {
+  public void renew(Collection<SliceBlockId> ids) {
     memory.renewAhead(ids);
   }
 
@@ -295,7 +297,7 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public boolean cacheWholeFile(WholeFileId file, long offset, List<BlockId> blocks) {
+  public boolean cacheWholeFile(FileContentVersionId file, long offset, List<SliceBlockId> blocks) {
     if (disk == null || !disk.cacheWholeFile(file, offset, blocks, false)) {
       return false;
     }
@@ -308,13 +310,13 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public @Nullable LocalFileCopy localCopy(CacheUnit unit) {
+  public @Nullable CachedPlainFile localCopy(DiskCacheEntryId unit) {
     Path plain = disk == null ? null : disk.plainFile(unit);
-    return plain == null ? null : new LocalFileCopy(plain, unit.bytes());
+    return plain == null ? null : new CachedPlainFile(plain, unit.bytes());
   }
 
   @Override
-  public void offer(BlockId id, PagedBytes content) {
+  public void offer(SliceBlockId id, PagedBytes content) {
     if (content.length() != id.length()) {
       throw new IllegalArgumentException(content.length() + " bytes offered as block " + id);
     }
@@ -327,7 +329,7 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public CompletableFuture<@Nullable Void> share(BlockId id, List<ByteBuffer> content) {
+  public CompletableFuture<@Nullable Void> share(SliceBlockId id, List<ByteBuffer> content) {
     return options.writtenToMemcached() && memcached != null
         ? memcached.writeThrough(id, content)
         : CompletableFuture.completedFuture(null);
@@ -353,7 +355,7 @@ public final class TieredBlockCache implements BlockCache {
         memory.statistics(),
         disk == null ? TierStatistics.NONE : disk.statistics(),
         memcached == null ? TierStatistics.NONE : memcached.statistics(),
-        memcached == null ? LeaseStatistics.NONE : memcached.leases().statistics(),
+        memcached == null ? DownloadLeaseStatistics.NONE : memcached.leases().statistics(),
         remote.sourceLoads(),
         remote.sourceBytes(),
         prefetchesIssued.sum(),

@@ -2,12 +2,12 @@ package io.curvefs.cache.tier;
 
 import static java.util.stream.Collectors.toSet;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memory.MemoryTier;
@@ -21,30 +21,30 @@ import java.util.concurrent.ConcurrentMap;
 import org.jspecify.annotations.Nullable;
 
 /** The tiers of a {@link TieredBlockCache} as warmups use them. Shares its loads with readers. */
-final class TieredWarmupCache implements WarmupTiers {
+final class TieredWarmupCache implements WarmupCacheAccess {
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
   private final @Nullable MemcachedTier memcached;
-  private final RemoteLoader remote;
+  private final LocalCacheMissLoader remote;
   private final TieredCacheOptions options;
   private final SingleFlight flights;
-  private final LoadScheduler scheduler;
+  private final BackgroundFetchScheduler scheduler;
   private final PartialReadTracker partialReads;
 
   /**
    * Blocks that warmups have loaded but not yet stored. The thread that added an entry holds its
    * reference.
    */
-  private final ConcurrentMap<BlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
+  private final ConcurrentMap<SliceBlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
 
   TieredWarmupCache(
       MemoryTier memory,
       @Nullable DiskTier disk,
       @Nullable MemcachedTier memcached,
-      RemoteLoader remote,
+      LocalCacheMissLoader remote,
       TieredCacheOptions options,
       SingleFlight flights,
-      LoadScheduler scheduler,
+      BackgroundFetchScheduler scheduler,
       PartialReadTracker partialReads) {
     this.memory = memory;
     this.disk = disk;
@@ -57,7 +57,7 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public boolean exists(CacheTier tier) {
+  public boolean exists(PersistentCacheTier tier) {
     return switch (tier) {
       case DISK -> disk != null;
       case MEMCACHED -> memcached != null && memcached.isEnabled();
@@ -79,20 +79,20 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public void warmWhole(WholeFileId file, long offset, List<BlockId> blocks) {
+  public void warmWhole(FileContentVersionId file, long offset, List<SliceBlockId> blocks) {
     if (disk != null && options.wholeFiles()) {
       disk.cacheWholeFile(file, offset, blocks, true);
     }
   }
 
   @Override
-  public void expect(Collection<BlockId> ids) {
+  public void expect(Collection<SliceBlockId> ids) {
     ids.forEach(partialReads::expect);
   }
 
   @Override
-  public int warm(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
-    if (tier == CacheTier.MEMCACHED && memcached().contains(id)) {
+  public int warm(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) throws IOException {
+    if (tier == PersistentCacheTier.MEMCACHED && memcached().contains(id)) {
       recordPresent(id, tier, hold);
       return 0;
     }
@@ -100,21 +100,22 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public void recordPresent(BlockId id, CacheTier tier, WarmupHold hold) {
-    if (tier == CacheTier.MEMCACHED && memcached != null) {
+  public void recordPresent(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) {
+    if (tier == PersistentCacheTier.MEMCACHED && memcached != null) {
       memcached.recordPresent(id, hold.job());
     }
   }
 
   @Override
-  public int warmMissing(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
+  public int warmMissing(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold)
+      throws IOException {
     return switch (tier) {
       case DISK -> warmDisk(disk(), id, hold);
       case MEMCACHED -> warmMemcached(memcached(), id, hold.job());
     };
   }
 
-  private int warmDisk(DiskTier to, BlockId id, WarmupHold hold) throws IOException {
+  private int warmDisk(DiskTier to, SliceBlockId id, WarmupHold hold) throws IOException {
     partialReads.invalidate(id); // no longer expected: ranges will be read from disk
     if (to.hold(id, hold)) { // also serves as a cheap presence check
       return 0;
@@ -125,9 +126,9 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   /** Stores a block in memcached, which cannot hold blocks and evicts by LRU. */
-  private int warmMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
+  private int warmMemcached(MemcachedTier to, SliceBlockId id, int job) throws IOException {
     to.requireSpace(id, job); // avoid a wasted object store request
-    try (SharedDownload download = new SharedDownload(id, to, scheduler)) {
+    try (CrossHostDownload download = new CrossHostDownload(id, to, scheduler)) {
       loadAndStore(
           id,
           () -> loadForMemcached(id, download),
@@ -151,7 +152,8 @@ final class TieredWarmupCache implements WarmupTiers {
    * Loads the block unless it is already in pages, and stores it. Concurrent readers share this
    * copy instead of loading their own.
    */
-  private void loadAndStore(BlockId id, SingleFlight.BlockLoader loader, BlockStoreAction storing)
+  private void loadAndStore(
+      SliceBlockId id, SingleFlight.BlockLoader loader, BlockStoreAction storing)
       throws IOException {
     PagedBytes content;
     scheduler.await(id);
@@ -176,18 +178,19 @@ final class TieredWarmupCache implements WarmupTiers {
     }
   }
 
-  @Nullable PagedBytes findBeingStored(BlockId id) {
+  @Nullable PagedBytes findBeingStored(SliceBlockId id) {
     PagedBytes content = beingStored.get(id);
     return content != null && content.tryRetain() ? content : null;
   }
 
   /** Returns the block if it is in memory or being stored to a tier, otherwise null. */
-  private @Nullable PagedBytes findInPages(BlockId id) {
+  private @Nullable PagedBytes findInPages(SliceBlockId id) {
     PagedBytes content = memory.find(id);
     return content != null ? content : findBeingStored(id);
   }
 
-  private PagedBytes loadForMemcached(BlockId id, SharedDownload download) throws IOException {
+  private PagedBytes loadForMemcached(SliceBlockId id, CrossHostDownload download)
+      throws IOException {
     PagedBytes content = disk == null ? null : disk.read(id);
     if (content == null) {
       content = download.awaitOtherHosts(true);
@@ -196,7 +199,8 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public Set<BlockId> present(CacheTier tier, Collection<BlockId> ids) throws IOException {
+  public Set<SliceBlockId> present(PersistentCacheTier tier, Collection<SliceBlockId> ids)
+      throws IOException {
     return switch (tier) {
       case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::contains).collect(toSet());
       case MEMCACHED -> memcached == null ? Set.of() : memcached.present(ids);
@@ -204,7 +208,7 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public Set<BlockId> held(CacheTier tier, Collection<BlockId> ids) {
+  public Set<SliceBlockId> held(PersistentCacheTier tier, Collection<SliceBlockId> ids) {
     return switch (tier) {
       case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::isHeld).collect(toSet());
       case MEMCACHED -> Set.of();
@@ -212,7 +216,7 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public boolean evict(BlockId id, CacheTier tier) throws IOException {
+  public boolean evict(SliceBlockId id, PersistentCacheTier tier) throws IOException {
     memory.invalidate(id);
     return switch (tier) {
       case DISK -> disk().evict(id);
@@ -221,13 +225,14 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public void evictFromMemory(BlockId id) {
+  public void evictFromMemory(SliceBlockId id) {
     memory.invalidate(id);
   }
 
   @Override
-  public void releaseAndEvict(BlockId id, CacheTier tier, int job) throws IOException {
-    if (tier != CacheTier.DISK || !disk().releaseAndCheckHeld(id, job)) {
+  public void releaseAndEvict(SliceBlockId id, PersistentCacheTier tier, int job)
+      throws IOException {
+    if (tier != PersistentCacheTier.DISK || !disk().releaseAndCheckHeld(id, job)) {
       evict(id, tier);
     }
   }
@@ -248,8 +253,8 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public long generation(CacheTier tier) {
-    return tier == CacheTier.MEMCACHED && memcached != null ? memcached.generation() : 0;
+  public long generation(PersistentCacheTier tier) {
+    return tier == PersistentCacheTier.MEMCACHED && memcached != null ? memcached.generation() : 0;
   }
 
   @Override
@@ -260,7 +265,7 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public TierSpace capacity(CacheTier tier) {
+  public TierSpace capacity(PersistentCacheTier tier) {
     return switch (tier) {
       case DISK -> disk == null ? TierSpace.NONE : disk.capacity();
       case MEMCACHED -> memcached == null ? TierSpace.NONE : memcached.capacity();
@@ -268,34 +273,34 @@ final class TieredWarmupCache implements WarmupTiers {
   }
 
   @Override
-  public long blocksMax(CacheTier tier) {
-    return tier == CacheTier.DISK && disk != null ? disk.blocksMax() : Long.MAX_VALUE;
+  public long blocksMax(PersistentCacheTier tier) {
+    return tier == PersistentCacheTier.DISK && disk != null ? disk.blocksMax() : Long.MAX_VALUE;
   }
 
   @Override
-  public boolean isIndexed(CacheTier tier) {
-    return tier != CacheTier.DISK || disk == null || disk.isIndexed();
+  public boolean isIndexed(PersistentCacheTier tier) {
+    return tier != PersistentCacheTier.DISK || disk == null || disk.isIndexed();
   }
 
   @Override
-  public boolean holdsWhole(WholeFileId file) {
+  public boolean holdsWhole(FileContentVersionId file) {
     return disk != null && disk.holdsWhole(file);
   }
 
   @Override
-  public long blocksHeld(CacheTier tier) {
-    return tier == CacheTier.DISK && disk != null ? disk.blocksHeld() : 0;
+  public long blocksHeld(PersistentCacheTier tier) {
+    return tier == PersistentCacheTier.DISK && disk != null ? disk.blocksHeld() : 0;
   }
 
   @Override
-  public long blocksOf(CacheTier tier, long length, long bytes) {
+  public long blocksOf(PersistentCacheTier tier, long length, long bytes) {
     boolean keptWhole =
-        tier == CacheTier.DISK
+        tier == PersistentCacheTier.DISK
             && options.wholeFiles()
-            && length >= WholeFileId.BYTES_MIN
+            && length >= FileContentVersionId.BYTES_MIN
             && bytes == length;
     return keptWhole
-        ? WholeFileId.blocksOf(length)
-        : WarmupTiers.super.blocksOf(tier, length, bytes);
+        ? FileContentVersionId.blocksOf(length)
+        : WarmupCacheAccess.super.blocksOf(tier, length, bytes);
   }
 }

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -19,9 +19,9 @@ class BlockFormatTest {
   /** Files of this form are in caches out there. A change needs a new version, not a new test. */
   @Test
   void the_bytes_of_version_1_are_frozen() {
-    BlockId id = new BlockId(0x0102030405060708L, 0x11121314, 9);
+    SliceBlockId id = new SliceBlockId(0x0102030405060708L, 0x11121314, 9);
     ByteBuffer content = ByteBuffer.wrap("123456789".getBytes(StandardCharsets.US_ASCII));
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content));
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content));
     assertThat(HexFormat.of().formatHex(tail.array()))
         .isEqualTo(
             "e3069283" // CRC32C of "123456789", as RFC 3720 has it
@@ -32,41 +32,44 @@ class BlockFormatTest {
                 + "11121314"
                 + "00000009"
                 + "9d6692de");
-    assertThat(BlockFormat.fileBytes(id)).isEqualTo(9 + 4 + 48);
+    assertThat(CachedBlockFileFormat.fileBytes(id)).isEqualTo(9 + 4 + 48);
 
-    assertThat(BlockFormat.ATTRIBUTE).isEqualTo("crc");
-    assertThat(HexFormat.of().formatHex(BlockFormat.attribute(id, tail).array()))
+    assertThat(CachedBlockFileFormat.ATTRIBUTE).isEqualTo("crc");
+    assertThat(HexFormat.of().formatHex(CachedBlockFileFormat.attribute(id, tail).array()))
         .isEqualTo("e3069283" + "9d6692de");
   }
 
   @Test
   void an_attribute_and_a_name_say_what_a_tail_says() throws Exception {
-    BlockId id = new BlockId(5, 6, 40_000);
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content(id)));
-    ByteBuffer attribute = BlockFormat.attribute(id, tail);
-    assertThat(BlockFormat.tailOf(NAMESPACE, id, attribute)).isEqualTo(tail);
-    BlockId other = new BlockId(5, 7, 40_000);
-    ByteBuffer wrong = BlockFormat.tailOf(NAMESPACE, other, attribute);
-    assertThatThrownBy(() -> BlockFormat.checkTail(NAMESPACE, other, wrong))
+    SliceBlockId id = new SliceBlockId(5, 6, 40_000);
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content(id)));
+    ByteBuffer attribute = CachedBlockFileFormat.attribute(id, tail);
+    assertThat(CachedBlockFileFormat.tailOf(NAMESPACE, id, attribute)).isEqualTo(tail);
+    SliceBlockId other = new SliceBlockId(5, 7, 40_000);
+    ByteBuffer wrong = CachedBlockFileFormat.tailOf(NAMESPACE, other, attribute);
+    assertThatThrownBy(() -> CachedBlockFileFormat.checkTail(NAMESPACE, other, wrong))
         .isInstanceOf(CorruptBlockException.class);
   }
 
   @Test
   void every_started_16_KiB_have_their_own_checksum() {
-    assertThat(BlockFormat.tailBytes(new BlockId(1, 1, 1))).isEqualTo(4 + 48);
-    assertThat(BlockFormat.tailBytes(new BlockId(1, 1, 16 << 10))).isEqualTo(4 + 48);
-    assertThat(BlockFormat.tailBytes(new BlockId(1, 1, (16 << 10) + 1))).isEqualTo(8 + 48);
-    assertThat(BlockFormat.tailBytes(new BlockId(1, 1, 4 << 20))).isEqualTo(1024 + 48);
+    assertThat(CachedBlockFileFormat.tailBytes(new SliceBlockId(1, 1, 1))).isEqualTo(4 + 48);
+    assertThat(CachedBlockFileFormat.tailBytes(new SliceBlockId(1, 1, 16 << 10))).isEqualTo(4 + 48);
+    assertThat(CachedBlockFileFormat.tailBytes(new SliceBlockId(1, 1, (16 << 10) + 1)))
+        .isEqualTo(8 + 48);
+    assertThat(CachedBlockFileFormat.tailBytes(new SliceBlockId(1, 1, 4 << 20)))
+        .isEqualTo(1024 + 48);
   }
 
   @Test
   void a_flipped_bit_anywhere_in_the_tail_is_found() throws Exception {
-    BlockId id = new BlockId(5, 6, 40_000);
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content(id)));
-    assertThatCode(() -> BlockFormat.checkTail(NAMESPACE, id, tail)).doesNotThrowAnyException();
+    SliceBlockId id = new SliceBlockId(5, 6, 40_000);
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content(id)));
+    assertThatCode(() -> CachedBlockFileFormat.checkTail(NAMESPACE, id, tail))
+        .doesNotThrowAnyException();
     for (int bit = 0; bit < tail.limit() * 8; bit++) {
       flip(tail, bit);
-      assertThatThrownBy(() -> BlockFormat.checkTail(NAMESPACE, id, tail))
+      assertThatThrownBy(() -> CachedBlockFileFormat.checkTail(NAMESPACE, id, tail))
           .isInstanceOf(CorruptBlockException.class);
       flip(tail, bit);
     }
@@ -74,13 +77,13 @@ class BlockFormatTest {
 
   @Test
   void a_flipped_bit_anywhere_in_the_content_is_found() throws Exception {
-    BlockId id = new BlockId(5, 6, 40_000);
+    SliceBlockId id = new SliceBlockId(5, 6, 40_000);
     ByteBuffer content = content(id);
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content));
-    BlockFormat.checkContent(id, tail, 0, List.of(content));
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content));
+    CachedBlockFileFormat.checkContent(id, tail, 0, List.of(content));
     for (int bit = 0; bit < content.limit() * 8; bit += 997) {
       flip(content, bit);
-      assertThatThrownBy(() -> BlockFormat.checkContent(id, tail, 0, List.of(content)))
+      assertThatThrownBy(() -> CachedBlockFileFormat.checkContent(id, tail, 0, List.of(content)))
           .isInstanceOf(CorruptBlockException.class);
       flip(content, bit);
     }
@@ -88,30 +91,33 @@ class BlockFormatTest {
 
   @Test
   void the_tail_of_another_block_or_file_system_is_refused() {
-    BlockId id = new BlockId(5, 6, 10);
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content(id)));
-    for (BlockId other :
-        List.of(new BlockId(4, 6, 10), new BlockId(5, 7, 10), new BlockId(5, 6, 9))) {
-      assertThatThrownBy(() -> BlockFormat.checkTail(NAMESPACE, other, tail))
+    SliceBlockId id = new SliceBlockId(5, 6, 10);
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content(id)));
+    for (SliceBlockId other :
+        List.of(
+            new SliceBlockId(4, 6, 10), new SliceBlockId(5, 7, 10), new SliceBlockId(5, 6, 9))) {
+      assertThatThrownBy(() -> CachedBlockFileFormat.checkTail(NAMESPACE, other, tail))
           .isInstanceOf(CorruptBlockException.class);
     }
-    assertThatThrownBy(() -> BlockFormat.checkTail(new UUID(1, 2), id, tail))
+    assertThatThrownBy(() -> CachedBlockFileFormat.checkTail(new UUID(1, 2), id, tail))
         .isInstanceOf(CorruptBlockException.class);
   }
 
   @Test
   void a_piece_in_the_wrong_place_is_found() throws Exception {
-    BlockId id = new BlockId(5, 6, 3 * BlockFormat.CHECKSUM_UNIT_BYTES);
+    SliceBlockId id = new SliceBlockId(5, 6, 3 * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
     ByteBuffer content = content(id);
-    ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content));
+    ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, id, List.of(content));
     ByteBuffer second =
-        content.slice(BlockFormat.CHECKSUM_UNIT_BYTES, BlockFormat.CHECKSUM_UNIT_BYTES);
-    BlockFormat.checkContent(id, tail, BlockFormat.CHECKSUM_UNIT_BYTES, List.of(second));
-    assertThatThrownBy(() -> BlockFormat.checkContent(id, tail, 0, List.of(second)))
+        content.slice(
+            CachedBlockFileFormat.CHECKSUM_UNIT_BYTES, CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
+    CachedBlockFileFormat.checkContent(
+        id, tail, CachedBlockFileFormat.CHECKSUM_UNIT_BYTES, List.of(second));
+    assertThatThrownBy(() -> CachedBlockFileFormat.checkContent(id, tail, 0, List.of(second)))
         .isInstanceOf(CorruptBlockException.class);
   }
 
-  private static ByteBuffer content(BlockId id) {
+  private static ByteBuffer content(SliceBlockId id) {
     return ByteBuffer.wrap(TestBlocks.bytesOf(id));
   }
 

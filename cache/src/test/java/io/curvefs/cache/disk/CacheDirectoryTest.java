@@ -3,7 +3,7 @@ package io.curvefs.cache.disk;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,7 +28,7 @@ class CacheDirectoryTest {
   @Test
   void the_names_of_files_are_frozen() throws IOException {
     Path cache = parent.resolve("a/b");
-    assertThat(CacheDirectory.open(cache, NAMESPACE).pathOf(new BlockId(0x1fe, 3, 4096)))
+    assertThat(CacheDirectory.open(cache, NAMESPACE).pathOf(new SliceBlockId(0x1fe, 3, 4096)))
         .isEqualTo(cache.resolve("00112233-4455-6677-8899-aabbccddeeff/blocks/01/510_3_4096"));
   }
 
@@ -36,8 +36,8 @@ class CacheDirectoryTest {
   void the_name_of_a_block_names_it(
       @ForAll @LongRange long slice,
       @ForAll @IntRange(max = Integer.MAX_VALUE) int index,
-      @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
-    BlockId id = new BlockId(slice & Long.MAX_VALUE, index, length);
+      @ForAll @IntRange(min = 1, max = SliceBlockId.BYTES_MAX) int length) {
+    SliceBlockId id = new SliceBlockId(slice & Long.MAX_VALUE, index, length);
     assertThat(CacheDirectory.parseBlockName(id.toString())).isEqualTo(id);
   }
 

@@ -9,8 +9,8 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.runtime.flow.CircuitBreaker;
@@ -143,7 +143,7 @@ class DirectoriesTest {
   }
 
   /** Nobody is told that a block is gone which is there again when its disk is. */
-  private static void assertEvicts(DiskTier tier, BlockId id, boolean outOfService)
+  private static void assertEvicts(DiskTier tier, SliceBlockId id, boolean outOfService)
       throws IOException {
     if (outOfService) {
       assertThatThrownBy(() -> tier.evict(id)).hasMessageContaining("is out of service");
@@ -152,7 +152,7 @@ class DirectoriesTest {
     }
   }
 
-  private static Path fileIn(Path blocks, BlockId id) {
+  private static Path fileIn(Path blocks, SliceBlockId id) {
     return blocks.resolve("%02x".formatted(CacheDirectory.shardOf(id))).resolve(id.toString());
   }
 
@@ -304,7 +304,7 @@ class DirectoriesTest {
       Files.write(first.resolve("of-others"), new byte[2 << 20]);
       int taken = 0;
       for (int i = 0; i < 40; i++) {
-        BlockId id = new BlockId(i, 0, 150_000);
+        SliceBlockId id = new SliceBlockId(i, 0, 150_000);
         try {
           fixture.warm(tier, id, HOLD);
           taken++;
@@ -314,19 +314,19 @@ class DirectoriesTest {
       }
       assertThat(taken).isBetween(10, 14);
       for (int i = 100; i < 110; i++) {
-        fixture.offer(tier, new BlockId(i, 0, 150_000)); // dropped
+        fixture.offer(tier, new SliceBlockId(i, 0, 150_000)); // dropped
       }
       for (int i = 0; i < taken; i++) {
-        assertThat(fixture.reads(tier, new BlockId(i, 0, 150_000))).isTrue();
+        assertThat(fixture.reads(tier, new SliceBlockId(i, 0, 150_000))).isTrue();
       }
       assertThat(tier.statistics().errors()).isZero();
       assertThat(tier.capacity().bytesObtainable()).isLessThan(150_000);
 
       tier.release(HOLD.job());
-      fixture.warm(tier, new BlockId(200, 0, 150_000), HOLD); // in place of another
+      fixture.warm(tier, new SliceBlockId(200, 0, 150_000), HOLD); // in place of another
       assertThat(tier.statistics().evictions()).isEqualTo(1);
       Files.delete(first.resolve("of-others"));
-      fixture.warm(tier, new BlockId(201, 0, 150_000), HOLD);
+      fixture.warm(tier, new SliceBlockId(201, 0, 150_000), HOLD);
       assertThat(tier.statistics().evictions()).isEqualTo(1);
       assertThat(tier.awaitWrites(LONG)).isTrue();
       tier.close();

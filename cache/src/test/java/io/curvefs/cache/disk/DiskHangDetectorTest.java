@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import java.io.IOException;
 import java.time.Duration;
@@ -18,8 +18,8 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(120)
 class DiskHangDetectorTest {
   private static final Duration RETRY = Duration.ofSeconds(30);
-  private static final BlockId BLOCK = new BlockId(1, 0, 10);
-  private static final BlockId OTHER = new BlockId(2, 0, 10);
+  private static final SliceBlockId BLOCK = new SliceBlockId(1, 0, 10);
+  private static final SliceBlockId OTHER = new SliceBlockId(2, 0, 10);
 
   private final AtomicLong nanos = new AtomicLong(Long.MAX_VALUE - 1_000_000_000L); // it wraps
   private final AtomicInteger probes = new AtomicInteger();
@@ -45,7 +45,7 @@ class DiskHangDetectorTest {
     nanos.addAndGet(by.toNanos());
   }
 
-  private Future<Integer> hang(BlockId id) {
+  private Future<Integer> hang(SliceBlockId id) {
     int before = hung.get();
     Future<Integer> stuck =
         Threads.<Integer>startAll(

@@ -1,6 +1,6 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -49,8 +49,8 @@ public class DiskTierBenchmark {
   private Path directory;
   private DiskTier tier;
 
-  private BlockId block(int number) {
-    return new BlockId(number, 0, bytes);
+  private SliceBlockId block(int number) {
+    return new SliceBlockId(number, 0, bytes);
   }
 
   @Setup

@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -52,7 +52,7 @@ class DiskTierModelTest {
   private final class Run {
     final Path cache;
     final Random random;
-    final Set<BlockId> stored = new HashSet<>();
+    final Set<SliceBlockId> stored = new HashSet<>();
     DiskTier tier;
     long evictions;
 
@@ -85,8 +85,8 @@ class DiskTierModelTest {
     }
 
     void step() throws Exception {
-      BlockId id =
-          new BlockId(random.nextInt(4), random.nextInt(5), 1 + random.nextInt(3) * 40_000);
+      SliceBlockId id =
+          new SliceBlockId(random.nextInt(4), random.nextInt(5), 1 + random.nextInt(3) * 40_000);
       switch (random.nextInt(12)) {
         case 0, 1, 2, 3 -> store(id);
         case 4, 5, 6 -> read(id);
@@ -107,7 +107,7 @@ class DiskTierModelTest {
       assertThat(tier.statistics().bytes()).isLessThanOrEqualTo(600_000);
     }
 
-    void store(BlockId id) throws Exception {
+    void store(SliceBlockId id) throws Exception {
       PagedBytes content = TestBlocks.content(pool, id);
       tier.offer(id, content);
       content.release();
@@ -117,7 +117,7 @@ class DiskTierModelTest {
       }
     }
 
-    void read(BlockId id) throws Exception {
+    void read(SliceBlockId id) throws Exception {
       PagedBytes content = tier.read(id);
       assertThat(content != null).as("read of %s", id).isEqualTo(stored.contains(id));
       if (content != null) {
@@ -125,7 +125,7 @@ class DiskTierModelTest {
       }
     }
 
-    void readRange(BlockId id) throws Exception {
+    void readRange(SliceBlockId id) throws Exception {
       int from = random.nextInt(id.length());
       ByteBuffer dst = ByteBuffer.allocate(1 + random.nextInt(id.length() - from));
       boolean answered = tier.readRange(id, from, dst);
@@ -137,7 +137,7 @@ class DiskTierModelTest {
     }
 
     /** Damages the file beyond any read of all of it: its bytes, or its length. */
-    void damage(BlockId id) throws IOException {
+    void damage(SliceBlockId id) throws IOException {
       Path file = fileOf(id);
       if (Files.exists(file)) {
         byte[] bytes = Files.readAllBytes(file);
@@ -151,13 +151,13 @@ class DiskTierModelTest {
       }
     }
 
-    void assertMissAndDeleted(BlockId id) throws IOException {
+    void assertMissAndDeleted(SliceBlockId id) throws IOException {
       assertThat(tier.read(id)).isNull();
       assertThat(fileOf(id)).doesNotExist();
       stored.remove(id);
     }
 
-    void delete(BlockId id) throws IOException {
+    void delete(SliceBlockId id) throws IOException {
       Files.deleteIfExists(fileOf(id));
       assertThat(tier.read(id)).isNull();
       stored.remove(id);
@@ -176,7 +176,7 @@ class DiskTierModelTest {
       tier.close();
     }
 
-    Path fileOf(BlockId id) {
+    Path fileOf(SliceBlockId id) {
       String shard = "%02x".formatted((id.slice() + id.index()) & 0xff);
       return cache
           .resolve(NAMESPACE.toString())

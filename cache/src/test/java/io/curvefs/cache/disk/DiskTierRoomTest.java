@@ -3,7 +3,7 @@ package io.curvefs.cache.disk;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -64,7 +64,7 @@ class DiskTierRoomTest extends OneDirectoryFixture {
     assertAndRelease(tier.read(small(9)), small(9));
   }
 
-  private void readOrStore(BlockId id) throws Exception {
+  private void readOrStore(SliceBlockId id) throws Exception {
     PagedBytes content = tier.read(id);
     if (content == null) {
       store(id);

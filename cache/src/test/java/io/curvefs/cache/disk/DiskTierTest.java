@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
@@ -125,22 +125,24 @@ class DiskTierTest extends OneDirectoryFixture {
 
   @Test
   void a_flipped_bit_in_any_byte_of_the_file_is_a_miss() throws Exception {
-    BlockId id = new BlockId(9, 9, 400);
+    SliceBlockId id = new SliceBlockId(9, 9, 400);
     for (int at = 0; at < id.length(); at++) {
       store(id);
       flipBit(fileOf(id), at);
       assertMissAndDeleted(id, at);
     }
-    BlockId last = new BlockId(9, 9, (int) WholeFileId.BYTES_MIN); // its checksums are in the file
-    for (int at = last.length(); at < BlockFormat.fileBytes(last); at++) {
+    SliceBlockId last =
+        new SliceBlockId(
+            9, 9, (int) FileContentVersionId.BYTES_MIN); // its checksums are in the file
+    for (int at = last.length(); at < CachedBlockFileFormat.fileBytes(last); at++) {
       store(last);
       flipBit(fileOf(last), at);
       assertMissAndDeleted(last, at);
     }
-    assertThat(tier.statistics().errors()).isEqualTo(400 + BlockFormat.tailBytes(last));
+    assertThat(tier.statistics().errors()).isEqualTo(400 + CachedBlockFileFormat.tailBytes(last));
   }
 
-  private void assertMissAndDeleted(BlockId id, int damage) throws IOException {
+  private void assertMissAndDeleted(SliceBlockId id, int damage) throws IOException {
     assertThat(tier.read(id)).as("damage %d", damage).isNull();
     assertThat(fileOf(id)).doesNotExist();
   }
@@ -148,26 +150,26 @@ class DiskTierTest extends OneDirectoryFixture {
   @Test
   void a_flipped_bit_in_the_checksums_of_a_short_block_is_a_miss_and_so_are_none()
       throws Exception {
-    BlockId id = new BlockId(9, 9, 20_000);
-    for (int at = 0; at < BlockFormat.attributeBytes(id); at++) {
+    SliceBlockId id = new SliceBlockId(9, 9, 20_000);
+    for (int at = 0; at < CachedBlockFileFormat.attributeBytes(id); at++) {
       store(id);
       UserDefinedFileAttributeView attributes = attributesOf(id);
-      ByteBuffer checksums = ByteBuffer.allocate(BlockFormat.attributeBytes(id));
-      attributes.read(BlockFormat.ATTRIBUTE, checksums);
+      ByteBuffer checksums = ByteBuffer.allocate(CachedBlockFileFormat.attributeBytes(id));
+      attributes.read(CachedBlockFileFormat.ATTRIBUTE, checksums);
       checksums.put(at, (byte) (checksums.get(at) ^ 0x10));
-      attributes.write(BlockFormat.ATTRIBUTE, checksums.flip());
+      attributes.write(CachedBlockFileFormat.ATTRIBUTE, checksums.flip());
       assertMissAndDeleted(id, at);
     }
     store(id);
-    attributesOf(id).write(BlockFormat.ATTRIBUTE, ByteBuffer.allocate(100));
+    attributesOf(id).write(CachedBlockFileFormat.ATTRIBUTE, ByteBuffer.allocate(100));
     assertMissAndDeleted(id, -1);
     store(id);
-    attributesOf(id).delete(BlockFormat.ATTRIBUTE);
+    attributesOf(id).delete(CachedBlockFileFormat.ATTRIBUTE);
     assertMissAndDeleted(id, -2);
-    assertThat(tier.statistics().errors()).isEqualTo(BlockFormat.attributeBytes(id) + 2);
+    assertThat(tier.statistics().errors()).isEqualTo(CachedBlockFileFormat.attributeBytes(id) + 2);
   }
 
-  private UserDefinedFileAttributeView attributesOf(BlockId id) {
+  private UserDefinedFileAttributeView attributesOf(SliceBlockId id) {
     return Files.getFileAttributeView(fileOf(id), UserDefinedFileAttributeView.class);
   }
 
@@ -187,7 +189,7 @@ class DiskTierTest extends OneDirectoryFixture {
 
     assertThat(tier.evict(BLOCK)).isTrue();
     assertThat(tier.plainFile(BLOCK)).isNull();
-    BlockId longer = new BlockId(9, 9, (int) WholeFileId.BYTES_MIN);
+    SliceBlockId longer = new SliceBlockId(9, 9, (int) FileContentVersionId.BYTES_MIN);
     store(longer);
     assertThat(tier.plainFile(longer)).isNull();
   }
@@ -196,10 +198,10 @@ class DiskTierTest extends OneDirectoryFixture {
   void now_and_then_a_plain_block_is_to_be_checked() throws Exception {
     store(BLOCK);
     int plain = 0;
-    for (int use = 0; use < 10 * CacheDirectoryStore.CHECKED_EVERY; use++) {
+    for (int use = 0; use < 10 * DiskCacheDirectory.CHECKED_EVERY; use++) {
       plain += tier.plainFile(BLOCK) == null ? 0 : 1;
     }
-    assertThat(plain).isEqualTo(10 * (CacheDirectoryStore.CHECKED_EVERY - 1));
+    assertThat(plain).isEqualTo(10 * (DiskCacheDirectory.CHECKED_EVERY - 1));
   }
 
   @Test
@@ -211,13 +213,13 @@ class DiskTierTest extends OneDirectoryFixture {
     try {
       CacheDirectory directory = CacheDirectory.open(mounted.resolve("cache"), NAMESPACE);
       PagedBytes content = TestBlocks.content(pool, BLOCK);
-      ByteBuffer tail = BlockFormat.tail(NAMESPACE, BLOCK, content.buffers());
+      ByteBuffer tail = CachedBlockFileFormat.tail(NAMESPACE, BLOCK, content.buffers());
       assertThat(directory.write(BLOCK, content.buffers(), tail, false).plain()).isFalse();
       content.release();
       assertThat(directory.has(BLOCK)).isTrue();
       byte[] read = new byte[BLOCK.length()];
-      try (BlockFile file = directory.open(BLOCK)) {
-        BlockReader.read(file, NAMESPACE, BLOCK, 0, List.of(ByteBuffer.wrap(read)));
+      try (OpenCacheFile file = directory.open(BLOCK)) {
+        CacheFileReader.read(file, NAMESPACE, BLOCK, 0, List.of(ByteBuffer.wrap(read)));
       }
       assertThat(read).isEqualTo(TestBlocks.bytesOf(BLOCK));
     } finally {

@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.InterruptedIOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -35,14 +35,14 @@ final class EvictionPolicies {
     all.put("SIEVE", Sieve::new);
     all.put("S3-FIFO", S3Fifo::new);
     all.put("W-TinyLFU", EvictionPolicies::tinyLfu);
-    all.put("DiskIndex", EvictionPolicies::diskIndex);
+    all.put("DiskCacheIndex", EvictionPolicies::diskIndex);
     return all;
   }
 
   static Policy diskIndex(int room) {
-    DiskIndex index = new DiskIndex(room);
+    DiskCacheIndex index = new DiskCacheIndex(room);
     return block -> {
-      BlockId id = new BlockId(block, 0, 4096);
+      SliceBlockId id = new SliceBlockId(block, 0, 4096);
       if (index.contains(id)) {
         index.recordHit(id);
         return true;
@@ -55,14 +55,14 @@ final class EvictionPolicies {
     };
   }
 
-  private static boolean claim(DiskIndex index, BlockId id, int room) {
+  private static boolean claim(DiskCacheIndex index, SliceBlockId id, int room) {
     try {
-      DiskIndex.SpaceClaimResult claim = index.claim(id, Long.MAX_VALUE, room, false);
-      while (claim == DiskIndex.SpaceClaimResult.EVICT_FIRST) {
+      DiskCacheIndex.SpaceClaimResult claim = index.claim(id, Long.MAX_VALUE, room, false);
+      while (claim == DiskCacheIndex.SpaceClaimResult.EVICT_FIRST) {
         index.deletionEnded(Objects.requireNonNull(index.takeVictim()), false);
         claim = index.claim(id, Long.MAX_VALUE, room, false);
       }
-      return claim == DiskIndex.SpaceClaimResult.GRANTED;
+      return claim == DiskCacheIndex.SpaceClaimResult.GRANTED;
     } catch (InterruptedIOException e) {
       throw new AssertionError(e);
     }

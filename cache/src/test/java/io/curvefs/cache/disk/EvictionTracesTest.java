@@ -152,16 +152,16 @@ class EvictionTracesTest {
 
   @Test
   void of_shuffled_epochs_larger_than_the_cache_nearly_as_much_is_hit_as_fits() {
-    assertThat(rate("DiskIndex", "epochs 0.9x")).isEqualTo(1);
-    assertThat(rate("DiskIndex", "epochs 1.25x")).isGreaterThan(0.97 / 1.25);
-    assertThat(rate("DiskIndex", "epochs 2.0x")).isGreaterThan(0.95 / 2);
-    assertThat(rate("DiskIndex", "epochs 4.0x")).isGreaterThan(0.90 / 4);
+    assertThat(rate("DiskCacheIndex", "epochs 0.9x")).isEqualTo(1);
+    assertThat(rate("DiskCacheIndex", "epochs 1.25x")).isGreaterThan(0.97 / 1.25);
+    assertThat(rate("DiskCacheIndex", "epochs 2.0x")).isGreaterThan(0.95 / 2);
+    assertThat(rate("DiskCacheIndex", "epochs 4.0x")).isGreaterThan(0.90 / 4);
   }
 
   @Test
   void of_scans_in_the_same_order_nearly_as_much_is_hit_as_fits() {
-    assertThat(rate("DiskIndex", "in order 1.25x")).isGreaterThan(0.97 / 1.25);
-    assertThat(rate("DiskIndex", "in order 2.0x")).isGreaterThan(0.95 / 2);
+    assertThat(rate("DiskCacheIndex", "in order 1.25x")).isGreaterThan(0.97 / 1.25);
+    assertThat(rate("DiskCacheIndex", "in order 2.0x")).isGreaterThan(0.95 / 2);
     assertThat(rate("LRU", "in order 1.25x")).isZero();
   }
 
@@ -169,7 +169,9 @@ class EvictionTracesTest {
   void it_is_better_than_LRU_wherever_a_set_does_not_fit() {
     for (String trace : RATES.get("LRU").keySet()) {
       if (!trace.equals("new set")) {
-        assertThat(rate("DiskIndex", trace)).as(trace).isGreaterThanOrEqualTo(rate("LRU", trace));
+        assertThat(rate("DiskCacheIndex", trace))
+            .as(trace)
+            .isGreaterThanOrEqualTo(rate("LRU", trace));
       }
     }
   }

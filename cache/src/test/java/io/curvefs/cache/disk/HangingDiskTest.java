@@ -5,8 +5,8 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.TierSpace;
@@ -42,7 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @Timeout(120)
 class HangingDiskTest {
-  private static final BlockId BLOCK = new BlockId(17, 3, 150_000);
+  private static final SliceBlockId BLOCK = new SliceBlockId(17, 3, 150_000);
   private static final long LIMIT = 1L << 30;
   private static final String WRITER = "curvefs-cache-writer";
 
@@ -128,18 +128,18 @@ class HangingDiskTest {
     nanos.addAndGet(by.toNanos());
   }
 
-  private Path fileOf(BlockId id) {
+  private Path fileOf(SliceBlockId id) {
     return TierFixture.blocks(parent.resolve("cache"))
         .resolve("%02x/%s".formatted(CacheDirectory.shardOf(id), id));
   }
 
-  private void hangReadsOf(BlockId id) throws Exception {
+  private void hangReadsOf(SliceBlockId id) throws Exception {
     Files.delete(fileOf(id));
     TierFixture.run("mkfifo", fileOf(id).toString());
   }
 
   /** Those who wait for the pipe find nothing in it. */
-  private void endHang(BlockId id) throws Exception {
+  private void endHang(SliceBlockId id) throws Exception {
     try (RandomAccessFile pipe = new RandomAccessFile(fileOf(id).toFile(), "rw")) {
       pipe.write(0);
     }
@@ -301,7 +301,7 @@ class HangingDiskTest {
   }
 
   private void offerOne(DiskTier tier, int slice) throws Exception {
-    BlockId id = new BlockId(slice, 0, 1 << 20);
+    SliceBlockId id = new SliceBlockId(slice, 0, 1 << 20);
     PagedBytes content = TestBlocks.content(fixture.pool, id);
     tier.offer(id, content);
     content.release();
@@ -324,7 +324,7 @@ class HangingDiskTest {
   @Test
   void what_belongs_into_a_directory_that_hangs_goes_to_the_next_one() throws Exception {
     DiskTier tier = open("cache", "other");
-    BlockId first = small(1);
+    SliceBlockId first = small(1);
     RendezvousHash placement =
         new RendezvousHash(List.of(parent.resolve("cache"), parent.resolve("other")));
     while (placement.ranked(first).get(0) != 0) {
@@ -332,7 +332,7 @@ class HangingDiskTest {
     }
     fixture.offer(tier, first);
     hangReadsOf(first);
-    BlockId id = first;
+    SliceBlockId id = first;
     Reader stuck = new Reader(() -> tier.read(id));
     Threads.until(stuck::isInOpen);
     moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
@@ -414,7 +414,7 @@ class HangingDiskTest {
                 i ->
                     () -> {
                       for (int slice = 0; slice < blocks; slice++) {
-                        BlockId id = new BlockId(slice, 0, BlockId.BYTES_MAX);
+                        SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX);
                         fixture.warm(tier, id, new WarmupHold(1, false));
                       }
                       return blocks;

@@ -4,8 +4,8 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupHold;
@@ -41,7 +41,7 @@ class HoldsTest {
     return fixture.open(List.of(parent.resolve("cache")), bytesMax, filesMax);
   }
 
-  private void assertFull(DiskTier tier, BlockId id, WarmupHold hold, String remedy) {
+  private void assertFull(DiskTier tier, SliceBlockId id, WarmupHold hold, String remedy) {
     assertThatThrownBy(() -> fixture.warm(tier, id, hold))
         .isInstanceOf(CacheFullException.class)
         .hasMessageContaining(remedy);
@@ -240,7 +240,7 @@ class HoldsTest {
     CacheDirectory evicting =
         CacheDirectory.open(parent.resolve("cache"), TierFixture.NAMESPACE); // as one's own
     for (int i = 0; i < rounds; i++) {
-      BlockId id = small(i);
+      SliceBlockId id = small(i);
       if (i % 2 == 0) {
         fixture.offer(tier, id);
       }

@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -19,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 abstract class OneDirectoryFixture {
   static final UUID NAMESPACE = new UUID(1, 2);
   static final Duration LONG = Duration.ofSeconds(20);
-  static final BlockId BLOCK = new BlockId(17, 3, 150_000);
+  static final SliceBlockId BLOCK = new SliceBlockId(17, 3, 150_000);
 
   @TempDir Path parent;
 
@@ -67,18 +67,18 @@ abstract class OneDirectoryFixture {
     assertThat(pool.inUse()).isZero();
   }
 
-  void store(BlockId id) throws Exception {
+  void store(SliceBlockId id) throws Exception {
     PagedBytes content = TestBlocks.content(pool, id);
     tier.offer(id, content);
     content.release();
     assertThat(tier.awaitWrites(LONG)).isTrue();
   }
 
-  static BlockId small(int number) {
-    return new BlockId(number, 0, 1000);
+  static SliceBlockId small(int number) {
+    return new SliceBlockId(number, 0, 1000);
   }
 
-  Path fileOf(BlockId id) {
+  Path fileOf(SliceBlockId id) {
     return root.resolve("blocks")
         .resolve("%02x".formatted((id.slice() + id.index()) & 0xff))
         .resolve(id.toString());

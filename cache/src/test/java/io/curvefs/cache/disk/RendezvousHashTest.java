@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -16,7 +16,7 @@ class RendezvousHashTest {
   private static List<Path> choices(List<Path> directories) {
     RendezvousHash placement = new RendezvousHash(directories);
     return IntStream.range(0, BLOCKS)
-        .mapToObj(i -> new BlockId(i / 3, i % 3, 4096))
+        .mapToObj(i -> new SliceBlockId(i / 3, i % 3, 4096))
         .map(id -> directories.get(placement.ranked(id).get(0)))
         .toList();
   }
@@ -51,7 +51,7 @@ class RendezvousHashTest {
     RendezvousHash three = new RendezvousHash(THREE);
     RendezvousHash two = new RendezvousHash(THREE.subList(0, 2));
     for (int i = 0; i < BLOCKS; i++) {
-      BlockId id = new BlockId(i, 0, 4096);
+      SliceBlockId id = new SliceBlockId(i, 0, 4096);
       List<Integer> withoutLast = three.ranked(id).stream().filter(place -> place != 2).toList();
       assertThat(two.ranked(id)).isEqualTo(withoutLast);
     }

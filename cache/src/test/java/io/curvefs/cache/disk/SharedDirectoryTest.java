@@ -4,7 +4,7 @@ import static io.curvefs.cache.disk.TierFixture.bytesIn;
 import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
 import java.io.BufferedReader;
@@ -260,8 +260,8 @@ class SharedDirectoryTest {
 
   private static final long LIMIT_OF_PROCESSES = 4L << 20;
 
-  private static BlockId block(int number) {
-    return new BlockId(number, 1, 60_000 + number % 7);
+  private static SliceBlockId block(int number) {
+    return new SliceBlockId(number, 1, 60_000 + number % 7);
   }
 
   @Test

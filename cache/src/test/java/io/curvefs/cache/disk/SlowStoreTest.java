@@ -3,9 +3,9 @@ package io.curvefs.cache.disk;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.memory.MemoryTier;
@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class SlowStoreTest {
   private static final Duration LONG = Duration.ofSeconds(30);
-  private static final BlockId BLOCK = new BlockId(1, 0, 500_000);
+  private static final SliceBlockId BLOCK = new SliceBlockId(1, 0, 500_000);
 
   @Test
   void what_is_being_stored_is_read_without_asking_the_source_again(@TempDir Path directory)
@@ -66,7 +66,9 @@ class SlowStoreTest {
           CompletableFuture.supplyAsync(
               () -> {
                 try {
-                  return cache.tiers().warm(BLOCK, CacheTier.DISK, new WarmupHold(1, false));
+                  return cache
+                      .tiers()
+                      .warm(BLOCK, PersistentCacheTier.DISK, new WarmupHold(1, false));
                 } catch (Exception e) {
                   throw new AssertionError(e);
                 }

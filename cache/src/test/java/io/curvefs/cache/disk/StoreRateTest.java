@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WarmupHold;
@@ -41,7 +41,7 @@ class StoreRateTest {
             64L << 20,
             Duration.ofSeconds(10),
             Duration.ofSeconds(10));
-    PagedBytes content = TestBlocks.content(pool, new BlockId(1, 1, BLOCK_BYTES));
+    PagedBytes content = TestBlocks.content(pool, new SliceBlockId(1, 1, BLOCK_BYTES));
     try (DiskTier tier = DiskTier.open(options, pool, InstantSource.system())) {
       long start = System.nanoTime();
       Threads.runAll(
@@ -49,7 +49,8 @@ class StoreRateTest {
           thread ->
               () -> {
                 for (int i = thread; i < BLOCKS; i += threads) {
-                  tier.store(new BlockId(i, 0, BLOCK_BYTES), content, new WarmupHold(1, false));
+                  tier.store(
+                      new SliceBlockId(i, 0, BLOCK_BYTES), content, new WarmupHold(1, false));
                 }
                 return null;
               });

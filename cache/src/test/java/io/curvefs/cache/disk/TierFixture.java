@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.page.PagePool;
@@ -39,7 +39,7 @@ final class TierFixture implements AutoCloseable {
 
   /** Waits until the blocks of earlier processes are known. */
   static void awaitScan(DiskTier tier) throws InterruptedException {
-    for (CacheDirectoryStore store : tier.stores().all()) {
+    for (DiskCacheDirectory store : tier.stores().all()) {
       store.monitor().awaitComplete(DiskTier.INITIAL_SCAN_TIMEOUT);
     }
   }
@@ -51,7 +51,7 @@ final class TierFixture implements AutoCloseable {
 
   /** Completes files of which other processes have written a part. */
   static void completeCopies(DiskTier tier) throws IOException {
-    for (CacheDirectoryStore store : tier.stores().all()) {
+    for (DiskCacheDirectory store : tier.stores().all()) {
       store.writer().completeCopies();
     }
   }
@@ -62,18 +62,18 @@ final class TierFixture implements AutoCloseable {
   }
 
   /** A block that takes one page of the disk. */
-  static BlockId small(int number) {
-    return new BlockId(number, 0, 1000);
+  static SliceBlockId small(int number) {
+    return new SliceBlockId(number, 0, 1000);
   }
 
-  void offer(DiskTier tier, BlockId id) throws Exception {
+  void offer(DiskTier tier, SliceBlockId id) throws Exception {
     PagedBytes content = TestBlocks.content(pool, id);
     tier.offer(id, content);
     content.release();
     assertThat(tier.awaitWrites(LONG)).isTrue();
   }
 
-  void warm(DiskTier tier, BlockId id, WarmupHold hold) throws IOException {
+  void warm(DiskTier tier, SliceBlockId id, WarmupHold hold) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     try {
       tier.store(id, content, hold);
@@ -83,7 +83,7 @@ final class TierFixture implements AutoCloseable {
   }
 
   /** Whether the tier has the block, every byte of which is then right. */
-  boolean reads(DiskTier tier, BlockId id) throws IOException {
+  boolean reads(DiskTier tier, SliceBlockId id) throws IOException {
     PagedBytes content = tier.read(id);
     if (content != null) {
       TestBlocks.assertAndRelease(content, id);
@@ -100,8 +100,8 @@ final class TierFixture implements AutoCloseable {
     long bytes = 0;
     for (Path shard : CacheDirectory.filesOf(blocks(directory))) {
       for (Path file : CacheDirectory.filesOf(shard)) {
-        BlockId id = CacheDirectory.parseBlockName(file.getFileName().toString());
-        bytes += id == null ? 0 : DiskIndex.chargedBytes(id);
+        SliceBlockId id = CacheDirectory.parseBlockName(file.getFileName().toString());
+        bytes += id == null ? 0 : DiskCacheIndex.chargedBytes(id);
       }
     }
     return bytes;

@@ -3,11 +3,11 @@ package io.curvefs.cache.disk;
 import static java.nio.file.StandardOpenOption.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -40,12 +40,12 @@ class WholeFileCopyTest {
   private static final WarmupHold PINNED = new WarmupHold(2, true);
 
   /** A file whose blocks were others before a compaction. */
-  private static final WholeFileId COMPACTED = new WholeFileId(1, 3, 8 << 20);
+  private static final FileContentVersionId COMPACTED = new FileContentVersionId(1, 3, 8 << 20);
 
-  private static final List<BlockId> BEFORE =
-      List.of(new BlockId(8, 0, 1 << 20), new BlockId(9, 0, 3 << 20));
-  private static final List<BlockId> AFTER =
-      List.of(new BlockId(10, 0, 4 << 20), new BlockId(10, 1, 4 << 20));
+  private static final List<SliceBlockId> BEFORE =
+      List.of(new SliceBlockId(8, 0, 1 << 20), new SliceBlockId(9, 0, 3 << 20));
+  private static final List<SliceBlockId> AFTER =
+      List.of(new SliceBlockId(10, 0, 4 << 20), new SliceBlockId(10, 1, 4 << 20));
 
   @TempDir Path parent;
 
@@ -62,21 +62,22 @@ class WholeFileCopyTest {
   }
 
   /** Blocks of a file of 9 MiB and some, the last ones not on page boundaries. */
-  private static List<BlockId> blocks(int file) {
+  private static List<SliceBlockId> blocks(int file) {
     return List.of(
-        new BlockId(file * 10L, 0, 4 << 20),
-        new BlockId(file * 10L, 1, 1_234_567),
-        new BlockId(file * 10L + 1, 0, 4 << 20),
-        new BlockId(file * 10L + 1, 1, 77));
+        new SliceBlockId(file * 10L, 0, 4 << 20),
+        new SliceBlockId(file * 10L, 1, 1_234_567),
+        new SliceBlockId(file * 10L + 1, 0, 4 << 20),
+        new SliceBlockId(file * 10L + 1, 1, 77));
   }
 
-  private static WholeFileId file(int number) {
-    return new WholeFileId(number, 3, blocks(number).stream().mapToLong(BlockId::length).sum());
+  private static FileContentVersionId file(int number) {
+    return new FileContentVersionId(
+        number, 3, blocks(number).stream().mapToLong(SliceBlockId::length).sum());
   }
 
   private static byte[] content(int file) throws IOException {
     ByteArrayOutputStream all = new ByteArrayOutputStream();
-    for (BlockId id : blocks(file)) {
+    for (SliceBlockId id : blocks(file)) {
       all.write(TestBlocks.bytesOf(id));
     }
     return all.toByteArray();
@@ -84,7 +85,7 @@ class WholeFileCopyTest {
 
   private void warm(DiskTier tier, int file, WarmupHold hold) throws IOException {
     tier.cacheWholeFile(file(file), 0, blocks(file), true);
-    for (BlockId id : blocks(file)) {
+    for (SliceBlockId id : blocks(file)) {
       fixture.warm(tier, id, hold);
     }
   }
@@ -95,7 +96,7 @@ class WholeFileCopyTest {
   }
 
   private void assertReads(DiskTier tier, int file) throws IOException {
-    for (BlockId id : blocks(file)) {
+    for (SliceBlockId id : blocks(file)) {
       assertThat(fixture.reads(tier, id)).as("%s", id).isTrue();
     }
   }
@@ -105,7 +106,7 @@ class WholeFileCopyTest {
     DiskTier first = open("cache");
     warm(first, 1, JOB);
     Path directory = first.plainFile(file(1)).getParent();
-    BlockId block = blocks(1).get(0);
+    SliceBlockId block = blocks(1).get(0);
     for (String suffix :
         List.of(
             "@12.bak", "@", "@-1", "@007", "@0~", "@" + file(1).length(), "@" + "9".repeat(30))) {
@@ -126,9 +127,9 @@ class WholeFileCopyTest {
   void blocks_in_any_order_make_one_plain_file() throws Exception {
     DiskTier tier = open("cache");
     tier.cacheWholeFile(file(1), 0, blocks(1), false);
-    List<BlockId> order = new ArrayList<>(blocks(1));
+    List<SliceBlockId> order = new ArrayList<>(blocks(1));
     Collections.shuffle(order, new Random(4));
-    for (BlockId id : order) {
+    for (SliceBlockId id : order) {
       assertThat(tier.plainFile(file(1))).isNull();
       fixture.offer(tier, id);
       assertThat(fixture.reads(tier, id)).isTrue();
@@ -146,7 +147,7 @@ class WholeFileCopyTest {
     fixture.offer(tier, BEFORE.get(1));
     tier.cacheWholeFile(COMPACTED, 0, AFTER, false);
     assertThat(tier.contains(BEFORE.get(0))).isFalse();
-    for (BlockId id : AFTER) {
+    for (SliceBlockId id : AFTER) {
       fixture.warm(tier, id, JOB);
     }
     assertThat(tier.contains(AFTER.get(0))).isTrue();
@@ -172,15 +173,15 @@ class WholeFileCopyTest {
   @Test
   void a_file_complete_before_its_compaction_goes_with_the_blocks_it_has_now() throws Exception {
     DiskTier tier = open("cache");
-    List<BlockId> parts = List.of(BEFORE.get(0), BEFORE.get(1), AFTER.get(1));
+    List<SliceBlockId> parts = List.of(BEFORE.get(0), BEFORE.get(1), AFTER.get(1));
     tier.cacheWholeFile(COMPACTED, 0, parts, false);
-    for (BlockId id : parts) {
+    for (SliceBlockId id : parts) {
       fixture.warm(tier, id, JOB);
     }
     tier.cacheWholeFile(COMPACTED, 0, AFTER, false);
     fixture.warm(tier, AFTER.get(0), JOB);
     assertThat(tier.plainFile(COMPACTED)).isNotNull();
-    for (BlockId id : AFTER) {
+    for (SliceBlockId id : AFTER) {
       assertThat(tier.evict(id)).isTrue();
     }
     assertThat(tier.statistics().bytes()).isZero();
@@ -204,15 +205,15 @@ class WholeFileCopyTest {
   @Test
   void a_warmup_moves_in_what_it_finds() throws Exception {
     DiskTier tier = open("cache");
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       fixture.offer(tier, id);
     }
     tier.cacheWholeFile(file(1), 0, blocks(1), true);
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       assertThat(tier.hold(id, JOB)).isTrue();
     }
     assertPlain(tier, 1);
-    assertThat(tier.capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
+    assertThat(tier.capacity().bytesHeld()).isEqualTo(DiskCacheIndex.chargedBytes(file(1)));
     tier.release(JOB.job());
     assertThat(tier.capacity().bytesHeld()).isZero();
   }
@@ -221,7 +222,7 @@ class WholeFileCopyTest {
   void parts_of_blocks_can_be_read() throws Exception {
     DiskTier tier = open("cache");
     warm(tier, 1, JOB);
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       int from = id.length() / 3;
       ByteBuffer some = ByteBuffer.allocate(id.length() / 2);
       assertThat(tier.readRange(id, from, some)).isTrue();
@@ -244,7 +245,7 @@ class WholeFileCopyTest {
     assertThat(after.plainFile(file(2))).isNull();
     assertThat(fixture.reads(after, blocks(2).get(3))).isTrue();
     assertThat(after.statistics().bytes())
-        .isEqualTo(DiskIndex.chargedBytes(file(1)) + DiskIndex.chargedBytes(file(2)));
+        .isEqualTo(DiskCacheIndex.chargedBytes(file(1)) + DiskCacheIndex.chargedBytes(file(2)));
   }
 
   @Test
@@ -265,7 +266,7 @@ class WholeFileCopyTest {
         };
     DiskHangDetector hangs =
         new DiskHangDetector("the disk", TierFixture.RETRY, makingOne, () -> {});
-    new CacheDirectoryScanner(directory, new DiskIndex(1000), hangs, fixture.clock).scan(0);
+    new CacheDirectoryScanner(directory, new DiskCacheIndex(1000), hangs, fixture.clock).scan(0);
     assertThat(copies.all()).extracting(WholeFileCopy::file).contains(file(1), file(2), file(3));
   }
 
@@ -273,7 +274,7 @@ class WholeFileCopyTest {
   void what_a_power_cut_has_torn_is_no_part_of_a_plain_file() throws Exception {
     DiskTier before = open("cache");
     before.cacheWholeFile(file(1), 0, blocks(1), true);
-    for (BlockId id : blocks(1).subList(0, 3)) {
+    for (SliceBlockId id : blocks(1).subList(0, 3)) {
       fixture.warm(before, id, JOB);
     }
     before.close();
@@ -352,7 +353,7 @@ class WholeFileCopyTest {
   void blocks_go_one_by_one_when_they_are_evicted_by_name() throws Exception {
     DiskTier tier = open("cache");
     warm(tier, 1, JOB);
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       assertThat(tier.contains(id)).isTrue();
       assertThat(tier.evict(id)).isTrue();
       assertThat(tier.evict(id)).isFalse();
@@ -378,7 +379,7 @@ class WholeFileCopyTest {
     TierFixture.look(other);
     assertPlain(other, 1);
     assertReads(other, 1);
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       one.evict(id);
     }
     assertThat(fixture.reads(other, blocks(1).get(0))).isFalse();
@@ -409,7 +410,7 @@ class WholeFileCopyTest {
     assertThat(one.hold(blocks(2).get(0), PINNED)).isFalse();
     warm(one, 3, PINNED);
     assertPlain(one, 3);
-    assertThat(one.capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(3)));
+    assertThat(one.capacity().bytesHeld()).isEqualTo(DiskCacheIndex.chargedBytes(file(3)));
     assertThat(one.statistics().errors()).isZero();
   }
 
@@ -421,7 +422,7 @@ class WholeFileCopyTest {
     one.release(PINNED.job());
     one.close();
     DiskTier other = open("cache");
-    assertThat(other.capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
+    assertThat(other.capacity().bytesHeld()).isEqualTo(DiskCacheIndex.chargedBytes(file(1)));
     for (int i = 2; i < 10; i++) {
       warm(other, i, JOB);
       other.release(JOB.job());
@@ -434,13 +435,13 @@ class WholeFileCopyTest {
   void blocks_that_were_pinned_make_a_pinned_file() throws Exception {
     DiskTier tier = open("cache");
     for (int i = 1; i < 3; i++) {
-      for (BlockId id : blocks(i)) {
+      for (SliceBlockId id : blocks(i)) {
         fixture.warm(tier, id, PINNED);
       }
       tier.cacheWholeFile(file(i), 0, blocks(i), false);
     }
     tier.moveIntoCopies(blocks(1)); // by an open
-    for (BlockId id : blocks(2)) {
+    for (SliceBlockId id : blocks(2)) {
       assertThat(tier.hold(id, JOB)).isTrue(); // by a warmup that pins nothing
     }
     tier.close();
@@ -448,7 +449,7 @@ class WholeFileCopyTest {
     assertPlain(after, 1);
     assertPlain(after, 2);
     assertThat(after.capacity().bytesHeld())
-        .isEqualTo(DiskIndex.chargedBytes(file(1)) + DiskIndex.chargedBytes(file(2)));
+        .isEqualTo(DiskCacheIndex.chargedBytes(file(1)) + DiskCacheIndex.chargedBytes(file(2)));
     assertThat(after.unpinAll()).isEqualTo(file(1).length() + file(2).length());
     assertThat(after.capacity().bytesHeld()).isZero();
   }
@@ -457,7 +458,7 @@ class WholeFileCopyTest {
   @Tag("root") // a pinned copy is read-only; only mounts of root make copies
   void pinned_blocks_of_other_directories_make_a_pinned_file_too() throws Exception {
     DiskTier tier = open("a", "b", "c");
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       fixture.warm(tier, id, PINNED);
     }
     tier.cacheWholeFile(file(1), 0, blocks(1), false);
@@ -465,7 +466,7 @@ class WholeFileCopyTest {
     tier.close();
     DiskTier after = open("a", "b", "c");
     assertPlain(after, 1);
-    assertThat(after.capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
+    assertThat(after.capacity().bytesHeld()).isEqualTo(DiskCacheIndex.chargedBytes(file(1)));
   }
 
   @Test
@@ -477,18 +478,19 @@ class WholeFileCopyTest {
     tier.moveIntoCopies(blocks(1));
     tier.close();
     DiskTier after = open("cache");
-    assertThat(after.capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
+    assertThat(after.capacity().bytesHeld()).isEqualTo(DiskCacheIndex.chargedBytes(file(1)));
     warm(after, 1, JOB);
     TierFixture.completeCopies(after);
     assertPlain(after, 1);
     after.close();
-    assertThat(open("cache").capacity().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
+    assertThat(open("cache").capacity().bytesHeld())
+        .isEqualTo(DiskCacheIndex.chargedBytes(file(1)));
   }
 
   @Test
   void what_cannot_be_moved_in_stays_where_it_is() throws Exception {
     DiskTier tier = open("a", "b", "c");
-    for (BlockId id : blocks(1)) {
+    for (SliceBlockId id : blocks(1)) {
       fixture.offer(tier, id);
     }
     tier.cacheWholeFile(file(1), 0, blocks(1), false);
@@ -506,14 +508,14 @@ class WholeFileCopyTest {
   void with_several_directories_a_file_is_in_one_of_them() throws Exception {
     DiskTier tier = open("a", "b", "c");
     for (int i = 1; i < 4; i++) {
-      for (BlockId id : blocks(i)) {
+      for (SliceBlockId id : blocks(i)) {
         fixture.offer(tier, id);
       }
       tier.cacheWholeFile(file(i), 0, blocks(i), false);
       tier.moveIntoCopies(blocks(i));
       assertPlain(tier, i);
       assertReads(tier, i);
-      for (BlockId id : blocks(i)) {
+      for (SliceBlockId id : blocks(i)) {
         assertThat(tier.evict(id)).isTrue();
       }
     }

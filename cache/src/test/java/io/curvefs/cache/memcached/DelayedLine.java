@@ -15,20 +15,20 @@ final class DelayedLine implements AutoCloseable {
   private static final int SMALL_BYTES_MAX = 16 << 10;
 
   private final ServerSocket entrance;
-  private final MemcachedServer server;
+  private final WeightedMemcachedAddress server;
   private final AtomicInteger connections = new AtomicInteger();
   private volatile long delayMillis;
   private volatile boolean holdsValues;
 
-  DelayedLine(MemcachedServer server) throws IOException {
+  DelayedLine(WeightedMemcachedAddress server) throws IOException {
     this.server = server;
     this.entrance = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
     run(this::accept);
   }
 
   /** What to connect to instead of the server. */
-  MemcachedServer entrance() {
-    return new MemcachedServer("127.0.0.1", entrance.getLocalPort());
+  WeightedMemcachedAddress entrance() {
+    return new WeightedMemcachedAddress("127.0.0.1", entrance.getLocalPort());
   }
 
   void delay(long millis) {

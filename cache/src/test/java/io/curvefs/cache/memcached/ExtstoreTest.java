@@ -3,7 +3,7 @@ package io.curvefs.cache.memcached;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -46,15 +46,15 @@ class ExtstoreTest {
     return server;
   }
 
-  private static List<BlockId> blocks(long count) {
+  private static List<SliceBlockId> blocks(long count) {
     return IntStream.range(0, (int) count)
-        .mapToObj(i -> new BlockId(1, i, BlockId.BYTES_MAX))
+        .mapToObj(i -> new SliceBlockId(1, i, SliceBlockId.BYTES_MAX))
         .toList();
   }
 
   /** Offers all the blocks at once, as a writer with a large buffer does. */
-  private void write(List<BlockId> blocks) {
-    List<ByteBuffer> content = List.of(ByteBuffer.allocate(BlockId.BYTES_MAX));
+  private void write(List<SliceBlockId> blocks) {
+    List<ByteBuffer> content = List.of(ByteBuffer.allocate(SliceBlockId.BYTES_MAX));
     blocks.stream()
         .map(id -> tier.writeThrough(id, content))
         .toList()
@@ -73,7 +73,7 @@ class ExtstoreTest {
     try (MemcachedProcess server = start(320, options)) {
       long room = tier.capacity().bytesMax();
       assertThat(room).isBetween(240L << 20, 320L << 20);
-      List<BlockId> blocks = blocks(room / BlockId.BYTES_MAX);
+      List<SliceBlockId> blocks = blocks(room / SliceBlockId.BYTES_MAX);
 
       write(blocks);
 
@@ -97,11 +97,11 @@ class ExtstoreTest {
   @Test
   void blocks_on_evicted_pages_are_not_reported_as_present() throws IOException {
     try (MemcachedProcess server = start(96, RECOMMENDED + ",no_lru_crawler")) {
-      List<BlockId> blocks = blocks(40);
+      List<SliceBlockId> blocks = blocks(40);
       write(blocks);
       Threads.until(() -> counter(server, "extstore_objects_written") >= 40 * 8);
 
-      Set<BlockId> present = tier.present(blocks);
+      Set<SliceBlockId> present = tier.present(blocks);
 
       assertThat(present).hasSizeBetween(1, 96 / 4);
     }
@@ -110,7 +110,7 @@ class ExtstoreTest {
   @Test
   void a_block_in_buffers_of_any_sizes_is_stored_whole() throws IOException {
     try (MemcachedProcess server = start(96, RECOMMENDED)) {
-      BlockId id = new BlockId(2, 0, 2 * MemcachedPartLayout.BYTES + 17);
+      SliceBlockId id = new SliceBlockId(2, 0, 2 * MemcachedPartLayout.BYTES + 17);
       ByteBuffer bytes = ByteBuffer.wrap(TestBlocks.bytesOf(id));
       int cut = MemcachedPartLayout.BYTES + 5;
       tier.writeThrough(
@@ -132,7 +132,7 @@ class ExtstoreTest {
             new MemcachedTier(TestOptions.waiting(UUID.randomUUID(), timeout), pool)) {
       reader.setServers(List.of(line.entrance()));
       Threads.until(() -> reader.serversInService() == 1);
-      BlockId id = new BlockId(3, 0, 100_000);
+      SliceBlockId id = new SliceBlockId(3, 0, 100_000);
       PagedBytes content = TestBlocks.content(pool, id);
       reader.store(id, content, 1);
       content.release();

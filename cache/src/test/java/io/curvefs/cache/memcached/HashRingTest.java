@@ -117,7 +117,8 @@ class HashRingTest {
   /** The expected value was computed by the ring of release 42136e6f. */
   @Test
   void placement_with_the_default_weight_is_frozen() {
-    assertThat(place(HashRing.of(ten, server -> MemcachedServer.weightOf(0)), ten).hashCode())
+    assertThat(
+            place(HashRing.of(ten, server -> WeightedMemcachedAddress.weightOf(0)), ten).hashCode())
         .isEqualTo(-1517164443);
   }
 }

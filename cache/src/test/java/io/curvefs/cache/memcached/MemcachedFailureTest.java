@@ -4,7 +4,7 @@ import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -65,11 +65,11 @@ class MemcachedFailureTest {
     untilInService(servers.size());
   }
 
-  private static BlockId block(int i) {
-    return new BlockId(1, i, 1000 + i);
+  private static SliceBlockId block(int i) {
+    return new SliceBlockId(1, i, 1000 + i);
   }
 
-  private void store(BlockId id) throws IOException {
+  private void store(SliceBlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     try {
       tier.store(id, content, 1);
@@ -211,7 +211,7 @@ class MemcachedFailureTest {
   void a_server_that_is_slow_for_values_alone_costs_one_wait_until_they_are_quick_again()
       throws IOException {
     start(1);
-    BlockId id = new BlockId(5, 0, 300_000);
+    SliceBlockId id = new SliceBlockId(5, 0, 300_000);
     store(id);
     tier.close();
     tier = new MemcachedTier(TestOptions.waiting(namespace, SHORT), pool);
@@ -266,7 +266,8 @@ class MemcachedFailureTest {
     servers.add(MemcachedProcess.start());
     servers.get(0).kill();
     tier.setServers(
-        List.of(servers.get(0).server(), new MemcachedServer("no.such.host.invalid", 11211)));
+        List.of(
+            servers.get(0).server(), new WeightedMemcachedAddress("no.such.host.invalid", 11211)));
     assertThat(tier.serversInService()).isZero();
     assertThat(tier.read(block(1))).isNull();
     servers.get(0).restart();
@@ -280,7 +281,7 @@ class MemcachedFailureTest {
     start(1);
     servers.get(0).stop();
     for (int i = 0; i < 40; i++) {
-      BlockId id = new BlockId(2, i, 1 << 20);
+      SliceBlockId id = new SliceBlockId(2, i, 1 << 20);
       PagedBytes content = TestBlocks.content(pool, id);
       tier.offer(id, content);
       content.release();
@@ -289,7 +290,7 @@ class MemcachedFailureTest {
     assertThat(pool.inUse()).isEqualTo((8 << 20) / PagePool.PAGE_BYTES);
     servers.get(0).goOn();
     TestOptions.untilIdle(tier);
-    assertThat(tier.present(List.of(new BlockId(2, 7, 1 << 20)))).hasSize(1);
+    assertThat(tier.present(List.of(new SliceBlockId(2, 7, 1 << 20)))).hasSize(1);
   }
 
   @Test
@@ -301,7 +302,7 @@ class MemcachedFailureTest {
             12,
             i ->
                 () -> {
-                  store(new BlockId(3, i, 2 << 20));
+                  store(new SliceBlockId(3, i, 2 << 20));
                   return i;
                 });
     servers.get(0).goOn();
@@ -310,7 +311,7 @@ class MemcachedFailureTest {
     }
     assertThat(tier.statistics().drops()).isZero();
     for (int i = 0; i < 12; i++) {
-      assertAndRelease(tier.read(new BlockId(3, i, 2 << 20)), new BlockId(3, i, 2 << 20));
+      assertAndRelease(tier.read(new SliceBlockId(3, i, 2 << 20)), new SliceBlockId(3, i, 2 << 20));
     }
   }
 
@@ -339,7 +340,7 @@ class MemcachedFailureTest {
   void a_defect_of_the_client_library_costs_a_connection_and_no_error_of_another_kind()
       throws Exception {
     servers.add(MemcachedProcess.start());
-    MemcachedServer server = servers.get(0).server();
+    WeightedMemcachedAddress server = servers.get(0).server();
     ScheduledExecutorService background = Executors.newScheduledThreadPool(1);
     MemcachedNode node = new MemcachedNode(server, TestOptions.patient(namespace), background);
     try {
@@ -399,7 +400,7 @@ class MemcachedFailureTest {
     start(3);
     long seed = TestSeed.get();
     System.out.println("seed " + seed);
-    List<MemcachedServer> all = servers.stream().map(MemcachedProcess::server).toList();
+    List<WeightedMemcachedAddress> all = servers.stream().map(MemcachedProcess::server).toList();
     AtomicBoolean done = new AtomicBoolean();
     AtomicInteger hits = new AtomicInteger();
     List<Future<Object>> threads =
@@ -421,7 +422,7 @@ class MemcachedFailureTest {
                     }
                   }
                   while (!done.get()) {
-                    use(new BlockId(4, random.nextInt(30), 700_000), random, hits);
+                    use(new SliceBlockId(4, random.nextInt(30), 700_000), random, hits);
                   }
                   return null;
                 });
@@ -434,7 +435,8 @@ class MemcachedFailureTest {
     assertAndRelease(tier.read(block(1)), block(1));
   }
 
-  private void use(BlockId id, SplittableRandom random, AtomicInteger hits) throws IOException {
+  private void use(SliceBlockId id, SplittableRandom random, AtomicInteger hits)
+      throws IOException {
     switch (random.nextInt(4)) {
       case 0 -> {
         PagedBytes content = TestBlocks.content(pool, id);

@@ -2,7 +2,7 @@ package io.curvefs.cache.memcached;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -20,16 +20,16 @@ class MemcachedPartFormatTest {
           HexFormat.of()
               .parseHex("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"));
   private static final MemcachedPartFormat SIGNED = MemcachedPartFormat.signed(NAMESPACE, SEAL);
-  private static final BlockId ID = new BlockId(5, 6, MemcachedPartLayout.BYTES + 40_000);
+  private static final SliceBlockId ID = new SliceBlockId(5, 6, MemcachedPartLayout.BYTES + 40_000);
 
   private static ByteBuffer header(
-      MemcachedPartFormat format, BlockId id, int part, ByteBuffer content) {
+      MemcachedPartFormat format, SliceBlockId id, int part, ByteBuffer content) {
     ByteBuffer header = ByteBuffer.allocate(format.headerBytes());
     format.putHeader(header, id, part, List.of(content));
     return header.flip();
   }
 
-  private static ByteBuffer content(BlockId id, int part) {
+  private static ByteBuffer content(SliceBlockId id, int part) {
     int from = part * MemcachedPartLayout.BYTES;
     return ByteBuffer.wrap(
         Arrays.copyOfRange(
@@ -37,14 +37,18 @@ class MemcachedPartFormatTest {
   }
 
   private static boolean fits(
-      MemcachedPartFormat format, BlockId id, int part, ByteBuffer header, ByteBuffer content) {
+      MemcachedPartFormat format,
+      SliceBlockId id,
+      int part,
+      ByteBuffer header,
+      ByteBuffer content) {
     return format.verify(id, part, header, List.of(content));
   }
 
   /** Values of this form are on servers out there. A change needs a new version. */
   @Test
   void the_bytes_of_version_1_are_frozen() {
-    BlockId id = new BlockId(0x0102030405060708L, 0x11121314, 9);
+    SliceBlockId id = new SliceBlockId(0x0102030405060708L, 0x11121314, 9);
     ByteBuffer content = ByteBuffer.wrap("123456789".getBytes(StandardCharsets.US_ASCII));
     assertThat(HexFormat.of().formatHex(header(UNSIGNED, id, 0, content).array()))
         .isEqualTo(
@@ -64,7 +68,7 @@ class MemcachedPartFormatTest {
 
   @Test
   void the_bytes_of_version_2_are_frozen() {
-    BlockId id = new BlockId(0x0102030405060708L, 0x11121314, 9001);
+    SliceBlockId id = new SliceBlockId(0x0102030405060708L, 0x11121314, 9001);
     byte[] content = ("123456789".repeat(1000) + "0").getBytes(StandardCharsets.US_ASCII);
     String header =
         "4375727665507274" // CurvePrt
@@ -134,14 +138,14 @@ class MemcachedPartFormatTest {
 
   private static void refusesWhatBelongsElsewhere(
       MemcachedPartFormat format, MemcachedPartFormat ofAnother) {
-    BlockId id = new BlockId(5, 6, 2 * MemcachedPartLayout.BYTES);
+    SliceBlockId id = new SliceBlockId(5, 6, 2 * MemcachedPartLayout.BYTES);
     ByteBuffer content = content(id, 0);
     ByteBuffer header = header(format, id, 0, content);
     assertThat(fits(format, id, 0, header, content)).isTrue();
     assertThat(fits(format, id, 1, header, content)).isFalse();
-    assertThat(fits(format, new BlockId(4, 6, id.length()), 0, header, content)).isFalse();
-    assertThat(fits(format, new BlockId(5, 7, id.length()), 0, header, content)).isFalse();
-    assertThat(fits(format, new BlockId(5, 6, id.length() - 1), 0, header, content)).isFalse();
+    assertThat(fits(format, new SliceBlockId(4, 6, id.length()), 0, header, content)).isFalse();
+    assertThat(fits(format, new SliceBlockId(5, 7, id.length()), 0, header, content)).isFalse();
+    assertThat(fits(format, new SliceBlockId(5, 6, id.length() - 1), 0, header, content)).isFalse();
     assertThat(fits(ofAnother, id, 0, header, content)).isFalse();
   }
 }

@@ -2,7 +2,7 @@ package io.curvefs.cache.memcached;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import java.util.List;
 import java.util.UUID;
@@ -24,8 +24,8 @@ class MemcachedPartLayoutTest {
 
   @Property
   void parts_cover_a_block_without_gap_or_overlap(
-      @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
-    BlockId id = new BlockId(1, 2, length);
+      @ForAll @IntRange(min = 1, max = SliceBlockId.BYTES_MAX) int length) {
+    SliceBlockId id = new SliceBlockId(1, 2, length);
     int sum = 0;
     for (int part = 0; part < MemcachedPartLayout.count(id); part++) {
       assertThat(MemcachedPartLayout.length(id, part)).isBetween(1, MemcachedPartLayout.BYTES);
@@ -38,8 +38,8 @@ class MemcachedPartLayoutTest {
 
   @Property
   void the_pages_of_the_parts_are_those_of_the_block_in_order(
-      @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
-    BlockId id = new BlockId(1, 2, length);
+      @ForAll @IntRange(min = 1, max = SliceBlockId.BYTES_MAX) int length) {
+    SliceBlockId id = new SliceBlockId(1, 2, length);
     List<Integer> pages = IntStream.range(0, PagePool.pagesFor(length)).boxed().toList();
     int next = 0;
     for (int part = 0; part < MemcachedPartLayout.count(id); part++) {
@@ -56,8 +56,8 @@ class MemcachedPartLayoutTest {
   void keys_are_what_memcached_takes_and_differ(
       @ForAll @LongRange(min = 0) long slice,
       @ForAll @IntRange(min = 0) int index,
-      @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
-    BlockId id = new BlockId(slice, index, length);
+      @ForAll @IntRange(min = 1, max = SliceBlockId.BYTES_MAX) int length) {
+    SliceBlockId id = new SliceBlockId(slice, index, length);
     String first = LONGEST.key(id, 0);
     assertThat(first.length()).isLessThanOrEqualTo(250);
     assertThat(first).matches("[!-~]+");
@@ -67,7 +67,7 @@ class MemcachedPartLayoutTest {
 
   @Test
   void the_largest_value_is_far_below_the_limit_of_a_server_without_options() {
-    BlockId id = new BlockId(Long.MAX_VALUE, Integer.MAX_VALUE, BlockId.BYTES_MAX);
+    SliceBlockId id = new SliceBlockId(Long.MAX_VALUE, Integer.MAX_VALUE, SliceBlockId.BYTES_MAX);
     int item = LONGEST.key(id, 7).length() + LONGEST.valueBytes(id, 0);
     assertThat(item)
         .isLessThan(ITEM_BYTES_MAX * 3 / 4)
@@ -77,7 +77,7 @@ class MemcachedPartLayoutTest {
   @Test
   void the_place_of_a_block_is_frozen_so_that_all_hosts_agree() {
     UUID namespace = UUID.fromString("00112233-4455-6677-8899-aabbccddeeff");
-    assertThat(MemcachedPartLayout.hash(namespace, new BlockId(5, 6, 7)))
+    assertThat(MemcachedPartLayout.hash(namespace, new SliceBlockId(5, 6, 7)))
         .isEqualTo(6754175157432498681L);
     List<String> servers = List.of("a:1", "b:1", "c:1");
     String placed =
@@ -86,7 +86,7 @@ class MemcachedPartLayoutTest {
                 index ->
                     HashRing.of(servers)
                         .find(
-                            MemcachedPartLayout.hash(namespace, new BlockId(1, index, 9)),
+                            MemcachedPartLayout.hash(namespace, new SliceBlockId(1, index, 9)),
                             server -> true))
             .reduce("", (all, server) -> all + server.charAt(0));
     assertThat(placed).isEqualTo("ccccbabbbaabcaacccbbaccaccbaccccaaccacab");

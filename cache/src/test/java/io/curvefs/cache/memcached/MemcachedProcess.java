@@ -60,8 +60,8 @@ public final class MemcachedProcess implements AutoCloseable {
         "these tests need a real memcached and there is none: run bin/install-packages test");
   }
 
-  public MemcachedServer server() {
-    return new MemcachedServer(HOST, port);
+  public WeightedMemcachedAddress server() {
+    return new WeightedMemcachedAddress(HOST, port);
   }
 
   /** Starts it again, empty, after {@link #kill}. */

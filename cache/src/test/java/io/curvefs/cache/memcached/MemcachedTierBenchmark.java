@@ -1,6 +1,6 @@
 package io.curvefs.cache.memcached;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -85,8 +85,8 @@ public class MemcachedTierBenchmark {
     server.close();
   }
 
-  private BlockId block(int i) {
-    return new BlockId(1, i, blockKib << 10);
+  private SliceBlockId block(int i) {
+    return new SliceBlockId(1, i, blockKib << 10);
   }
 
   @Benchmark

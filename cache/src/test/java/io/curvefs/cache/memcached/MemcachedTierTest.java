@@ -4,8 +4,8 @@ import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -24,7 +24,8 @@ import org.junit.jupiter.api.Test;
 
 /** On one server that works. */
 class MemcachedTierTest {
-  private static final BlockId BLOCK = new BlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
+  private static final SliceBlockId BLOCK =
+      new SliceBlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
   private static MemcachedProcess server;
 
   private final UUID namespace = UUID.randomUUID();
@@ -54,7 +55,7 @@ class MemcachedTierTest {
     assertThat(pool.inUse()).isZero();
   }
 
-  private void store(BlockId id) throws IOException {
+  private void store(SliceBlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     try {
       tier.store(id, content, 1);
@@ -63,11 +64,11 @@ class MemcachedTierTest {
     }
   }
 
-  private String key(BlockId id, int part) {
+  private String key(SliceBlockId id, int part) {
     return MemcachedPartFormat.unsigned(namespace).key(id, part);
   }
 
-  private byte[] range(BlockId id, int offset, int length) throws IOException {
+  private byte[] range(SliceBlockId id, int offset, int length) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(length);
     assertThat(tier.readRange(id, offset, dst)).isPositive();
     return dst.array();
@@ -77,9 +78,9 @@ class MemcachedTierTest {
   void blocks_up_to_4_MiB_come_back_from_a_server_with_the_default_item_limit() throws IOException {
     for (int length :
         new int[] {
-          1, MemcachedPartLayout.BYTES, MemcachedPartLayout.BYTES + 1, BlockId.BYTES_MAX
+          1, MemcachedPartLayout.BYTES, MemcachedPartLayout.BYTES + 1, SliceBlockId.BYTES_MAX
         }) {
-      BlockId id = new BlockId(1, 1, length);
+      SliceBlockId id = new SliceBlockId(1, 1, length);
       assertThat(tier.read(id)).isNull();
       store(id);
       assertAndRelease(tier.read(id), id);
@@ -87,13 +88,13 @@ class MemcachedTierTest {
     assertThat(tier.statistics().hits()).isEqualTo(4);
     assertThat(tier.statistics().misses()).isEqualTo(4);
     assertThat(tier.statistics().bytesStored())
-        .isEqualTo(1 + 2 * MemcachedPartLayout.BYTES + 1 + BlockId.BYTES_MAX);
+        .isEqualTo(1 + 2 * MemcachedPartLayout.BYTES + 1 + SliceBlockId.BYTES_MAX);
     assertThat(tier.statistics().errors()).isZero();
   }
 
   @Test
   void a_block_is_read_with_one_request_and_a_range_asks_for_its_parts_only() throws IOException {
-    BlockId id = new BlockId(1, 1, BlockId.BYTES_MAX);
+    SliceBlockId id = new SliceBlockId(1, 1, SliceBlockId.BYTES_MAX);
     store(id);
     tier.read(id).release();
     assertThat(server.requests("get")).hasSize(1);
@@ -122,8 +123,8 @@ class MemcachedTierTest {
   void a_poisoned_value_is_a_miss_and_is_deleted() throws IOException {
     store(BLOCK);
     byte[] right = server.get(key(BLOCK, 1));
-    store(new BlockId(9, 3, BLOCK.length()));
-    byte[] ofAnotherBlock = server.get(key(new BlockId(9, 3, BLOCK.length()), 1));
+    store(new SliceBlockId(9, 3, BLOCK.length()));
+    byte[] ofAnotherBlock = server.get(key(new SliceBlockId(9, 3, BLOCK.length()), 1));
     byte[] ofAnotherPart = server.get(key(BLOCK, 0));
     byte[] flipped = right.clone();
     flipped[300_000] ^= 4;
@@ -186,11 +187,11 @@ class MemcachedTierTest {
 
   @Test
   void presence_is_told_without_moving_content() throws IOException {
-    List<BlockId> some = new ArrayList<>();
+    List<SliceBlockId> some = new ArrayList<>();
     for (int i = 0; i < 700; i++) { // more than one batch
-      some.add(new BlockId(4, i, 10));
+      some.add(new SliceBlockId(4, i, 10));
     }
-    for (BlockId id : some.subList(100, 600)) {
+    for (SliceBlockId id : some.subList(100, 600)) {
       store(id);
     }
     long sent = server.counters().get("bytes_written");
@@ -208,9 +209,9 @@ class MemcachedTierTest {
 
   @Test
   void room_is_what_a_job_can_fill() throws IOException {
-    store(new BlockId(1, 1, BlockId.BYTES_MAX));
+    store(new SliceBlockId(1, 1, SliceBlockId.BYTES_MAX));
     assertThat(tier.capacity().bytesMax()).isEqualTo((64L << 20) / 100 * 85);
-    assertThat(tier.capacity().bytesUsed()).isGreaterThan(BlockId.BYTES_MAX);
+    assertThat(tier.capacity().bytesUsed()).isGreaterThan(SliceBlockId.BYTES_MAX);
     assertThat(tier.capacity().bytesHeld()).isZero();
   }
 
@@ -218,11 +219,11 @@ class MemcachedTierTest {
   void a_job_does_not_push_out_what_it_has_stored_itself() throws IOException {
     try (MemcachedProcess small = MemcachedProcess.start("-m", "64")) {
       tier.setServers(List.of(small.server()));
-      List<BlockId> stored = new ArrayList<>();
+      List<SliceBlockId> stored = new ArrayList<>();
       assertThatThrownBy(
               () -> {
                 for (int i = 0; i < 30; i++) {
-                  BlockId id = new BlockId(1, i, BlockId.BYTES_MAX);
+                  SliceBlockId id = new SliceBlockId(1, i, SliceBlockId.BYTES_MAX);
                   store(id);
                   stored.add(id);
                 }
@@ -233,7 +234,7 @@ class MemcachedTierTest {
       assertThat(tier.present(stored)).hasSize(13);
       assertThat(small.counters().get("evictions")).isZero();
       tier.release(1);
-      store(new BlockId(2, 0, BlockId.BYTES_MAX));
+      store(new SliceBlockId(2, 0, SliceBlockId.BYTES_MAX));
     }
   }
 
@@ -243,7 +244,7 @@ class MemcachedTierTest {
       tier.setServers(List.of(narrow.server(), server.server()));
       assertThat(tier.serversInService()).isEqualTo(1);
       for (int i = 0; i < 10; i++) {
-        BlockId id = new BlockId(1, i, MemcachedPartLayout.BYTES);
+        SliceBlockId id = new SliceBlockId(1, i, MemcachedPartLayout.BYTES);
         store(id);
         assertAndRelease(tier.read(id), id);
       }
@@ -259,7 +260,7 @@ class MemcachedTierTest {
       assertThatThrownBy(
               () -> {
                 for (int job = 0; job < 20; job++) {
-                  BlockId id = new BlockId(2, job, BlockId.BYTES_MAX);
+                  SliceBlockId id = new SliceBlockId(2, job, SliceBlockId.BYTES_MAX);
                   PagedBytes content = TestBlocks.content(pool, id);
                   try {
                     tier.store(id, content, job);

@@ -9,8 +9,8 @@ class ReadPaceTest {
   private static final long MILLI = 1_000_000;
   private static final long BEGIN = Long.MAX_VALUE - 50 * MILLI; // the clock's numbers may wrap
 
-  private final SlowServerDetector pace =
-      new SlowServerDetector(Duration.ofMillis(10), Duration.ofMillis(40));
+  private final SlowMemcachedDetector pace =
+      new SlowMemcachedDetector(Duration.ofMillis(10), Duration.ofMillis(40));
   private long now;
 
   /** An answer that was asked for when the one before had come. */

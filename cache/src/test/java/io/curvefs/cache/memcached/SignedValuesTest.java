@@ -4,8 +4,8 @@ import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
@@ -29,7 +29,8 @@ class SignedValuesTest {
   private static final int FORGED = 1000;
   private static final int KINDS = 10;
   private static final byte[] KEY = key(1);
-  private static final BlockId LARGE = new BlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
+  private static final SliceBlockId LARGE =
+      new SliceBlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
 
   private static MemcachedProcess server;
 
@@ -77,7 +78,7 @@ class SignedValuesTest {
     return tier;
   }
 
-  private void store(MemcachedTier tier, BlockId id) throws IOException {
+  private void store(MemcachedTier tier, SliceBlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     try {
       tier.store(id, content, 1);
@@ -86,19 +87,19 @@ class SignedValuesTest {
     }
   }
 
-  private static byte[] value(MemcachedPartFormat format, BlockId id, byte[] content) {
+  private static byte[] value(MemcachedPartFormat format, SliceBlockId id, byte[] content) {
     ByteBuffer value = ByteBuffer.allocate(format.valueBytes(id, 0));
     format.putHeader(value, id, 0, List.of(ByteBuffer.wrap(content)));
     return value.put(content).array();
   }
 
   /** A wrong value for a block of one part, made of all that can be had without the key. */
-  private byte[] forged(int kind, BlockId id, Random random) {
+  private byte[] forged(int kind, SliceBlockId id, Random random) {
     byte[] wrong = new byte[id.length()];
     random.nextBytes(wrong);
     byte[] right = value(signed, id, TestBlocks.bytesOf(id));
     int sealAt = signed.headerBytes() - new MacIntegrityTag(KEY).bytes();
-    BlockId other = new BlockId(id.slice() + 1, id.index(), id.length());
+    SliceBlockId other = new SliceBlockId(id.slice() + 1, id.index(), id.length());
     MemcachedPartFormat ofOtherFileSystem =
         MemcachedPartFormat.signed(new UUID(1, 2), new MacIntegrityTag(KEY));
     return switch (kind) {
@@ -127,9 +128,9 @@ class SignedValuesTest {
   void of_a_thousand_forged_values_none_is_served_and_each_is_counted_and_replaced()
       throws IOException {
     Random random = new Random(31);
-    List<BlockId> blocks = new ArrayList<>();
+    List<SliceBlockId> blocks = new ArrayList<>();
     for (int i = 0; i < FORGED; i++) {
-      BlockId id = new BlockId(1, i, 16 + random.nextInt(10_000));
+      SliceBlockId id = new SliceBlockId(1, i, 16 + random.nextInt(10_000));
       blocks.add(id);
       server.set(signed.key(id, 0), forged(i % KINDS, id, random));
     }
@@ -142,7 +143,7 @@ class SignedValuesTest {
             reader,
             new FakeSource(),
             TieredCacheOptions.DEFAULTS)) {
-      for (BlockId id : blocks) {
+      for (SliceBlockId id : blocks) {
         assertAndRelease(cache.read(id), id);
         if (id.index() % 50 == 49) {
           TestOptions.untilIdle(reader); // no more wait to be stored than may
@@ -154,7 +155,7 @@ class SignedValuesTest {
     }
 
     MemcachedTier next = host(KEY);
-    for (BlockId id : blocks) {
+    for (SliceBlockId id : blocks) {
       assertAndRelease(next.read(id), id);
     }
     assertThat(next.statistics().errors()).isZero();

@@ -3,7 +3,7 @@ package io.curvefs.cache.memory;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -33,17 +33,17 @@ class MemoryTierTest {
     assertThat(pool.inUse()).isZero();
   }
 
-  private static BlockId block(int number) {
-    return new BlockId(number, 0, 100 + number);
+  private static SliceBlockId block(int number) {
+    return new SliceBlockId(number, 0, 100 + number);
   }
 
-  private void put(BlockId id) throws IOException {
+  private void put(SliceBlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     tier.put(id, content);
     content.release();
   }
 
-  private void putAhead(BlockId id) throws IOException {
+  private void putAhead(SliceBlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     tier.put(id, content);
     content.release();
@@ -127,7 +127,7 @@ class MemoryTierTest {
 
   @Test
   void a_block_that_is_kept_while_someone_waits_for_pages_goes_at_once() throws Exception {
-    BlockId all = new BlockId(1, 0, 10 * PAGE);
+    SliceBlockId all = new SliceBlockId(1, 0, 10 * PAGE);
     PagePool small = new PagePool(10L * PAGE);
     MemoryTier kept = new MemoryTier(small, 100L * PAGE);
     CountDownLatch asked = new CountDownLatch(1);
@@ -207,7 +207,7 @@ class MemoryTierTest {
     }
   }
 
-  private void fetchAhead(BlockId id) throws IOException {
+  private void fetchAhead(SliceBlockId id) throws IOException {
     assertThat(tier.reserveAhead(id)).isTrue();
     putAhead(id);
   }
@@ -279,7 +279,8 @@ class MemoryTierTest {
             () -> {
               SplittableRandom random = new SplittableRandom(thread);
               for (int round = 0; round < 3_000; round++) {
-                BlockId id = new BlockId(random.nextInt(40), 0, 1 + random.nextInt(3) * PAGE);
+                SliceBlockId id =
+                    new SliceBlockId(random.nextInt(40), 0, 1 + random.nextInt(3) * PAGE);
                 PagedBytes content = shared.read(id, 1);
                 if (content == null) {
                   content =
@@ -308,7 +309,7 @@ class MemoryTierTest {
     assertThat(shared.statistics().bytes()).isZero();
   }
 
-  private static void fillWith(ByteBuffer part, BlockId id) {
+  private static void fillWith(ByteBuffer part, SliceBlockId id) {
     part.put(0, (byte) id.slice());
     part.position(part.limit());
   }

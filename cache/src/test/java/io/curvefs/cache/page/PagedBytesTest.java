@@ -3,7 +3,7 @@ package io.curvefs.cache.page;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -19,7 +19,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 class PagedBytesTest {
-  private static final BlockId BLOCK = new BlockId(7, 0, 200_000);
+  private static final SliceBlockId BLOCK = new SliceBlockId(7, 0, 200_000);
 
   private final PagePool pool = new PagePool(8L * PagePool.PAGE_BYTES);
 
@@ -35,7 +35,7 @@ class PagedBytesTest {
       @ForAll @IntRange(max = 300_000) int a,
       @ForAll @IntRange(max = 300_000) int b)
       throws IOException {
-    BlockId id = new BlockId(1, 2, length);
+    SliceBlockId id = new SliceBlockId(1, 2, length);
     int from = Math.min(a, b) % (length + 1);
     int count = Math.min(Math.abs(a - b), length - from);
     PagedBytes content = TestBlocks.content(pool, id);

@@ -3,7 +3,7 @@ package io.curvefs.cache.queue;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -30,8 +30,8 @@ class TierWriteQueueTest {
   private final AtomicInteger undone = new AtomicInteger();
   private final CountDownLatch diskHangs = new CountDownLatch(1);
 
-  private static BlockId small(int number) {
-    return new BlockId(number, 0, 1000);
+  private static SliceBlockId small(int number) {
+    return new SliceBlockId(number, 0, 1000);
   }
 
   @AfterEach

@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.BlockSource;
+import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -27,14 +27,14 @@ import org.junit.jupiter.api.Test;
 /** What every {@link BlockCache} promises, whatever its tiers. */
 abstract class BlockCacheContract {
   static final Duration LONG = Duration.ofSeconds(20);
-  static final BlockId BLOCK = new BlockId(9, 2, 500_000);
+  static final SliceBlockId BLOCK = new SliceBlockId(9, 2, 500_000);
 
   final FakeSource source = new FakeSource();
   final PagePool pool = new PagePool(48L << 20);
   BlockCache cache;
 
   /** A cache that keeps in memory at least 8 MiB, what was written too. */
-  abstract BlockCache open(PagePool pool, BlockSource source) throws IOException;
+  abstract BlockCache open(PagePool pool, CacheMissBlockLoader source) throws IOException;
 
   @BeforeEach
   void openCache() throws IOException {
@@ -49,11 +49,11 @@ abstract class BlockCacheContract {
     assertThat(cache.statistics().memory().bytes()).isZero();
   }
 
-  private static byte[] slice(BlockId id, int from, int length) {
+  private static byte[] slice(SliceBlockId id, int from, int length) {
     return Arrays.copyOfRange(TestBlocks.bytesOf(id), from, from + length);
   }
 
-  private byte[] range(BlockId id, int from, int length) throws IOException {
+  private byte[] range(SliceBlockId id, int from, int length) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(length);
     cache.readRange(id, from, dst);
     assertThat(dst.hasRemaining()).isFalse();
@@ -73,8 +73,8 @@ abstract class BlockCacheContract {
 
   @Test
   void blocks_from_one_byte_to_4_MiB_are_read_as_they_are() throws IOException {
-    for (int length : new int[] {1, 65_535, 65_536, 65_537, BlockId.BYTES_MAX}) {
-      BlockId id = new BlockId(1, 1, length);
+    for (int length : new int[] {1, 65_535, 65_536, 65_537, SliceBlockId.BYTES_MAX}) {
+      SliceBlockId id = new SliceBlockId(1, 1, length);
       assertAndRelease(cache.read(id), id);
       assertAndRelease(cache.read(id), id);
     }
@@ -101,12 +101,12 @@ abstract class BlockCacheContract {
           thread ->
               () -> {
                 for (int i = 0; i < 90; i++) {
-                  cache.read(new BlockId(slice, i, 10)).release();
+                  cache.read(new SliceBlockId(slice, i, 10)).release();
                 }
                 return null;
               });
       for (int i = 0; i < 90; i++) {
-        assertThat(source.loads(new BlockId(slice, i, 10))).isEqualTo(1);
+        assertThat(source.loads(new SliceBlockId(slice, i, 10))).isEqualTo(1);
       }
       cache.dropAll();
     }
@@ -118,7 +118,7 @@ abstract class BlockCacheContract {
     assertThatThrownBy(() -> cache.read(BLOCK)).hasMessage("the source is down");
     assertAndRelease(cache.read(BLOCK), BLOCK);
     source.failNext(1);
-    BlockId other = new BlockId(10, 0, 500_000);
+    SliceBlockId other = new SliceBlockId(10, 0, 500_000);
     ByteBuffer dst = ByteBuffer.allocate(100).position(7);
     assertThatThrownBy(() -> cache.readRange(other, 0, dst)).hasMessage("the source is down");
     assertThat(dst.position()).isEqualTo(7);
@@ -194,19 +194,19 @@ abstract class BlockCacheContract {
     source.close();
     source.failNext(1_000);
     for (int i = 0; i < 100; i++) {
-      cache.prefetch(new BlockId(i, 0, 100));
+      cache.prefetch(new SliceBlockId(i, 0, 100));
     }
     assertThat(cache.statistics().prefetchesDropped()).isEqualTo(100 - 2 - 4);
     source.open();
     Threads.until(() -> cache.statistics().prefetchesIssued() == 6);
     source.failNext(0);
     for (int i = 0; i < 100; i++) {
-      BlockId id = new BlockId(i, 0, 100);
+      SliceBlockId id = new SliceBlockId(i, 0, 100);
       Threads.until(() -> isReadable(id)); // the last prefetches may still be failing
     }
   }
 
-  private boolean isReadable(BlockId id) {
+  private boolean isReadable(SliceBlockId id) {
     try {
       assertAndRelease(cache.read(id), id);
       return true;
@@ -231,9 +231,9 @@ abstract class BlockCacheContract {
 
   @Test
   void no_more_is_prefetched_than_stays_until_it_is_read() throws Exception {
-    BlockId[] ids = new BlockId[7]; // memory keeps at least 6 of them unread
+    SliceBlockId[] ids = new SliceBlockId[7]; // memory keeps at least 6 of them unread
     for (int i = 0; i < ids.length; i++) {
-      ids[i] = new BlockId(i, 0, 500_000);
+      ids[i] = new SliceBlockId(i, 0, 500_000);
       int done = i + 1;
       cache.prefetch(ids[i]);
       Threads.until(() -> prefetchesAnswered() == done);
@@ -242,7 +242,7 @@ abstract class BlockCacheContract {
     assertAndRelease(cache.read(ids[0]), ids[0]);
     cache.prefetch(ids[6]);
     Threads.until(() -> cache.statistics().memory().entries() == 7);
-    for (BlockId id : ids) {
+    for (SliceBlockId id : ids) {
       assertAndRelease(cache.read(id), id);
       assertThat(source.loads(id)).isEqualTo(1);
     }
@@ -260,7 +260,7 @@ abstract class BlockCacheContract {
     assertAndRelease(reader.get(), BLOCK);
     for (int i = 0; i < 3; i++) {
       int done = i + 2;
-      cache.prefetch(new BlockId(i, 0, 500_000));
+      cache.prefetch(new SliceBlockId(i, 0, 500_000));
       Threads.until(() -> prefetchesAnswered() == done);
     }
     assertThat(cache.statistics().prefetchesDropped()).isZero();
@@ -282,7 +282,7 @@ abstract class BlockCacheContract {
   @Test
   void content_of_another_length_is_refused() throws IOException {
     PagedBytes content = TestBlocks.content(pool, BLOCK);
-    assertThatThrownBy(() -> cache.offer(new BlockId(9, 2, 499_999), content))
+    assertThatThrownBy(() -> cache.offer(new SliceBlockId(9, 2, 499_999), content))
         .isInstanceOf(IllegalArgumentException.class);
     content.release();
   }
@@ -306,7 +306,7 @@ abstract class BlockCacheContract {
             () -> {
               SplittableRandom random = new SplittableRandom(thread);
               for (int round = 0; round < 60; round++) {
-                BlockId id = new BlockId(random.nextInt(10), 0, 1_500_000);
+                SliceBlockId id = new SliceBlockId(random.nextInt(10), 0, 1_500_000);
                 switch (random.nextInt(4)) {
                   case 0 -> full.prefetch(id);
                   case 1 -> full.readRange(id, 10, ByteBuffer.allocate(200_000));
@@ -335,7 +335,7 @@ abstract class BlockCacheContract {
               SplittableRandom random = new SplittableRandom(thread);
               List<PagedBytes> held = new ArrayList<>();
               for (int round = 0; round < 150; round++) {
-                BlockId id = new BlockId(random.nextInt(60), 0, 300_000);
+                SliceBlockId id = new SliceBlockId(random.nextInt(60), 0, 300_000);
                 switch (random.nextInt(6)) {
                   case 0 -> cache.prefetch(id);
                   case 1 -> {

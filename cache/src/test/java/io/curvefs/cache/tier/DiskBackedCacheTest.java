@@ -5,14 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memory.MemoryTier;
@@ -36,12 +36,12 @@ class DiskBackedCacheTest extends BlockCacheContract {
   private MemoryTier memory;
 
   @Override
-  BlockCache open(PagePool pool, BlockSource source) throws IOException {
+  BlockCache open(PagePool pool, CacheMissBlockLoader source) throws IOException {
     return open("cache", source, 1L << 30, 1000, false);
   }
 
   private TieredBlockCache open(
-      String name, BlockSource source, long bytesMax, int filesMax, boolean wholeFiles)
+      String name, CacheMissBlockLoader source, long bytesMax, int filesMax, boolean wholeFiles)
       throws IOException {
     DiskTierOptions options =
         new DiskTierOptions(
@@ -66,7 +66,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
   }
 
   /** Reads the block and waits until it is on disk, and only there. */
-  private void keepOnDiskOnly(BlockId id) throws Exception {
+  private void keepOnDiskOnly(SliceBlockId id) throws Exception {
     cache.read(id).release();
     assertThat(disk.awaitWrites(LONG)).isTrue();
     cache.dropMemory();
@@ -120,12 +120,12 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @Test
   void a_block_that_is_about_to_be_warmed_travels_once_whoever_reads_a_large_piece_of_it()
       throws Exception {
-    WarmupTiers tiers = ((TieredBlockCache) cache).tiers();
+    WarmupCacheAccess tiers = ((TieredBlockCache) cache).tiers();
     tiers.expect(List.of(BLOCK));
     cache.readRange(BLOCK, 0, ByteBuffer.allocate(4096));
     assertThat(source.rangeLoads(BLOCK)).as("loads of the small piece alone").isEqualTo(1);
     cache.readRange(BLOCK, 100_000, ByteBuffer.allocate(64 << 10));
-    tiers.warm(BLOCK, CacheTier.DISK, new WarmupHold(1, false));
+    tiers.warm(BLOCK, PersistentCacheTier.DISK, new WarmupHold(1, false));
     assertThat(cache.isOnDisk(BLOCK)).isTrue();
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(source.rangeLoads(BLOCK)).isEqualTo(1);
@@ -137,9 +137,9 @@ class DiskBackedCacheTest extends BlockCacheContract {
     cache.close();
     TieredBlockCache small = open("small", source, 1L << 30, 2, false);
     cache = small;
-    small.tiers().warm(new BlockId(1, 0, 100), CacheTier.DISK, job);
-    small.tiers().warm(new BlockId(2, 0, 100), CacheTier.DISK, job);
-    assertThatThrownBy(() -> small.tiers().warm(BLOCK, CacheTier.DISK, job))
+    small.tiers().warm(new SliceBlockId(1, 0, 100), PersistentCacheTier.DISK, job);
+    small.tiers().warm(new SliceBlockId(2, 0, 100), PersistentCacheTier.DISK, job);
+    assertThatThrownBy(() -> small.tiers().warm(BLOCK, PersistentCacheTier.DISK, job))
         .isInstanceOf(CacheFullException.class)
         .hasMessageContaining("cache_files");
     assertThat(source.loads(BLOCK)).isZero();
@@ -149,20 +149,22 @@ class DiskBackedCacheTest extends BlockCacheContract {
   void a_file_that_is_kept_whole_counts_as_was_said_and_finds_the_room_that_was_set_aside()
       throws Exception {
     WarmupHold job = new WarmupHold(1, false);
-    WholeFileId file = new WholeFileId(1, 1, 5 << 20);
-    BlockId first = new BlockId(1, 0, 4 << 20);
-    BlockId second = new BlockId(1, 1, 1 << 20);
+    FileContentVersionId file = new FileContentVersionId(1, 1, 5 << 20);
+    SliceBlockId first = new SliceBlockId(1, 0, 4 << 20);
+    SliceBlockId second = new SliceBlockId(1, 1, 1 << 20);
     cache.close();
     TieredBlockCache small = open("small", source, 6 << 20, 100, true);
     cache = small;
     small.tiers().warmWhole(file, 0, List.of(first, second));
-    small.tiers().warm(first, CacheTier.DISK, job);
+    small.tiers().warm(first, PersistentCacheTier.DISK, job);
 
-    assertThat(small.tiers().blocksHeld(CacheTier.DISK))
-        .isEqualTo(small.tiers().blocksOf(CacheTier.DISK, file.length(), file.length()));
-    assertThatThrownBy(() -> small.tiers().warm(new BlockId(2, 0, 1 << 20), CacheTier.DISK, job))
+    assertThat(small.tiers().blocksHeld(PersistentCacheTier.DISK))
+        .isEqualTo(small.tiers().blocksOf(PersistentCacheTier.DISK, file.length(), file.length()));
+    assertThatThrownBy(
+            () ->
+                small.tiers().warm(new SliceBlockId(2, 0, 1 << 20), PersistentCacheTier.DISK, job))
         .isInstanceOf(CacheFullException.class);
-    small.tiers().warm(second, CacheTier.DISK, job);
+    small.tiers().warm(second, PersistentCacheTier.DISK, job);
     assertThat(small.localCopy(file)).isNotNull();
   }
 

@@ -4,14 +4,14 @@ import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WarmupTiers;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memcached.MemcachedProcess;
@@ -39,7 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
 class MemcachedBackedCacheTest extends BlockCacheContract {
   private static final InstantSource NO_CLOCK = InstantSource.fixed(Instant.EPOCH);
   private static final WarmupHold HOLD = new WarmupHold(1, false);
-  private static final BlockId LARGE = new BlockId(8, 0, BlockId.BYTES_MAX);
+  private static final SliceBlockId LARGE = new SliceBlockId(8, 0, SliceBlockId.BYTES_MAX);
 
   private static MemcachedProcess one;
   private static MemcachedProcess two;
@@ -64,13 +64,13 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   }
 
   @Override
-  TieredBlockCache open(PagePool pool, BlockSource source) throws IOException {
+  TieredBlockCache open(PagePool pool, CacheMissBlockLoader source) throws IOException {
     return open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, true, false));
   }
 
   /** A cache of another host: it shares nothing with those before but the servers. */
-  private TieredBlockCache open(PagePool pool, BlockSource source, TieredCacheOptions options)
-      throws IOException {
+  private TieredBlockCache open(
+      PagePool pool, CacheMissBlockLoader source, TieredCacheOptions options) throws IOException {
     Path directory = directories.resolve("host" + opened++);
     DiskTierOptions diskOptions =
         new DiskTierOptions(
@@ -82,7 +82,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     return new TieredBlockCache(pool, memory, disk, memcached, source, options);
   }
 
-  private WarmupTiers tiers() {
+  private WarmupCacheAccess tiers() {
     return ((TieredBlockCache) cache).tiers();
   }
 
@@ -106,13 +106,13 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void what_one_host_loaded_another_one_reads_without_the_source() throws Exception {
     for (int i = 0; i < 20; i++) {
-      cache.read(new BlockId(1, i, 200_000)).release();
+      cache.read(new SliceBlockId(1, i, 200_000)).release();
       TestOptions.untilIdle(memcached);
     }
     cache.read(LARGE).release();
     FakeSource other = onAnotherHost();
     for (int i = 0; i < 20; i++) {
-      BlockId id = new BlockId(1, i, 200_000);
+      SliceBlockId id = new SliceBlockId(1, i, 200_000);
       assertAndRelease(cache.read(id), id);
     }
     assertAndRelease(cache.read(LARGE), LARGE);
@@ -187,19 +187,23 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       throws Exception {
     cache.close();
     cache = open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, false, false));
-    assertThat(tiers().exists(CacheTier.MEMCACHED)).isTrue();
+    assertThat(tiers().exists(PersistentCacheTier.MEMCACHED)).isTrue();
     cache.read(BLOCK).release();
     assertThat(disk.awaitWrites(LONG)).isTrue();
     memory.clear();
-    assertThat(tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD)).isEqualTo(BLOCK.length());
-    assertThat(tiers().warm(LARGE, CacheTier.MEMCACHED, HOLD)).isEqualTo(LARGE.length());
-    assertThat(tiers().warm(LARGE, CacheTier.MEMCACHED, HOLD)).isZero();
+    assertThat(tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD)).isEqualTo(BLOCK.length());
+    assertThat(tiers().warm(LARGE, PersistentCacheTier.MEMCACHED, HOLD)).isEqualTo(LARGE.length());
+    assertThat(tiers().warm(LARGE, PersistentCacheTier.MEMCACHED, HOLD)).isZero();
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(source.loads(LARGE)).isEqualTo(1);
     assertThat(memory.contains(LARGE)).isFalse();
-    assertThat(tiers().present(CacheTier.MEMCACHED, List.of(BLOCK, LARGE, new BlockId(1, 1, 1))))
+    assertThat(
+            tiers()
+                .present(
+                    PersistentCacheTier.MEMCACHED,
+                    List.of(BLOCK, LARGE, new SliceBlockId(1, 1, 1))))
         .containsExactlyInAnyOrder(BLOCK, LARGE);
-    assertThat(tiers().capacity(CacheTier.MEMCACHED).bytesMax())
+    assertThat(tiers().capacity(PersistentCacheTier.MEMCACHED).bytesMax())
         .isEqualTo(2 * ((256L << 20) / 100 * 85));
   }
 
@@ -208,9 +212,13 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     try (MemcachedProcess small = MemcachedProcess.start("-m", "64")) {
       memcached.setServers(List.of(small.server()));
       for (int i = 0; i < 13; i++) { // 54 of 64 MiB can be used
-        tiers().warmMissing(new BlockId(9, i, BlockId.BYTES_MAX), CacheTier.MEMCACHED, HOLD);
+        tiers()
+            .warmMissing(
+                new SliceBlockId(9, i, SliceBlockId.BYTES_MAX),
+                PersistentCacheTier.MEMCACHED,
+                HOLD);
       }
-      assertThatThrownBy(() -> tiers().warmMissing(LARGE, CacheTier.MEMCACHED, HOLD))
+      assertThatThrownBy(() -> tiers().warmMissing(LARGE, PersistentCacheTier.MEMCACHED, HOLD))
           .isInstanceOf(CacheFullException.class);
       assertThat(source.loads(LARGE)).isZero();
     }
@@ -220,7 +228,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   void a_warmup_of_the_disk_takes_from_memcached_what_is_there() throws Exception {
     cache.read(LARGE).release();
     FakeSource other = onAnotherHost();
-    assertThat(tiers().warm(LARGE, CacheTier.DISK, HOLD)).isEqualTo(LARGE.length());
+    assertThat(tiers().warm(LARGE, PersistentCacheTier.DISK, HOLD)).isEqualTo(LARGE.length());
     assertThat(other.loads(LARGE)).isZero();
     assertThat(disk.contains(LARGE)).isTrue();
     assertThat(memory.contains(LARGE)).isFalse();
@@ -228,10 +236,10 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Test
   void an_evicted_block_is_loaded_again() throws Exception {
-    assertThat(tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD)).isEqualTo(BLOCK.length());
-    assertThat(tiers().evict(BLOCK, CacheTier.MEMCACHED)).isTrue();
-    assertThat(tiers().evict(BLOCK, CacheTier.MEMCACHED)).isFalse();
-    assertThat(tiers().present(CacheTier.MEMCACHED, List.of(BLOCK))).isEmpty();
+    assertThat(tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD)).isEqualTo(BLOCK.length());
+    assertThat(tiers().evict(BLOCK, PersistentCacheTier.MEMCACHED)).isTrue();
+    assertThat(tiers().evict(BLOCK, PersistentCacheTier.MEMCACHED)).isFalse();
+    assertThat(tiers().present(PersistentCacheTier.MEMCACHED, List.of(BLOCK))).isEmpty();
     cache.read(BLOCK).release();
     assertThat(source.loads(BLOCK)).isEqualTo(2);
   }
@@ -248,7 +256,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       ByteBuffer dst = ByteBuffer.allocate(10);
       cache.readRange(LARGE, 0, dst);
       assertThat(source.loads(BLOCK)).isEqualTo(2);
-      assertThatThrownBy(() -> tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD))
+      assertThatThrownBy(() -> tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD))
           .hasMessage("none of the memcached servers responds: " + dying.server());
     }
   }
@@ -256,28 +264,28 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void without_servers_the_tier_does_not_exist() throws Exception {
     memcached.setServers(List.of());
-    assertThat(tiers().exists(CacheTier.MEMCACHED)).isFalse();
-    assertThatThrownBy(() -> tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD))
+    assertThat(tiers().exists(PersistentCacheTier.MEMCACHED)).isFalse();
+    assertThatThrownBy(() -> tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD))
         .hasMessage("no memcached servers are bound to this file system");
-    assertThat(tiers().present(CacheTier.MEMCACHED, List.of(BLOCK))).isEmpty();
+    assertThat(tiers().present(PersistentCacheTier.MEMCACHED, List.of(BLOCK))).isEmpty();
   }
 
   @Test
   void what_is_there_is_asked_of_each_server_in_batches_and_not_again() throws Exception {
-    List<BlockId> blocks = new ArrayList<>();
+    List<SliceBlockId> blocks = new ArrayList<>();
     for (int i = 0; i < 300; i++) {
-      blocks.add(new BlockId(100 + i, 0, 1000)); // small files, which take no lease
+      blocks.add(new SliceBlockId(100 + i, 0, 1000)); // small files, which take no lease
     }
-    for (BlockId id : blocks.subList(0, 200)) {
-      assertThat(tiers().warmMissing(id, CacheTier.MEMCACHED, HOLD)).isEqualTo(1000);
+    for (SliceBlockId id : blocks.subList(0, 200)) {
+      assertThat(tiers().warmMissing(id, PersistentCacheTier.MEMCACHED, HOLD)).isEqualTo(1000);
     }
     long before = memcached.roundTrips();
-    Set<BlockId> there = tiers().present(CacheTier.MEMCACHED, blocks);
+    Set<SliceBlockId> there = tiers().present(PersistentCacheTier.MEMCACHED, blocks);
     assertThat(there).isEqualTo(Set.copyOf(blocks.subList(0, 200)));
     assertThat(memcached.roundTrips() - before).as("one of each server").isEqualTo(2);
-    tiers().warmMissing(blocks.get(250), CacheTier.MEMCACHED, HOLD);
+    tiers().warmMissing(blocks.get(250), PersistentCacheTier.MEMCACHED, HOLD);
     assertThat(memcached.roundTrips() - before).as("the store alone").isEqualTo(3);
-    tiers().warm(blocks.get(250), CacheTier.MEMCACHED, HOLD);
+    tiers().warm(blocks.get(250), PersistentCacheTier.MEMCACHED, HOLD);
     assertThat(memcached.roundTrips() - before).as("it was there").isEqualTo(4);
   }
 }

@@ -2,7 +2,7 @@ package io.curvefs.cache.tier;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import java.nio.channels.AsynchronousCloseException;
 import java.nio.channels.spi.AbstractInterruptibleChannel;
@@ -56,8 +56,9 @@ class PrefetcherTest {
   void its_end_does_not_wait_for_a_disk_that_hangs() {
     HangingFile file = new HangingFile();
     Prefetcher prefetcher =
-        new Prefetcher(new LoadScheduler(1), 1, id -> file.read(), Duration.ofMillis(50));
-    prefetcher.submit(new BlockId(1, 0, 1));
+        new Prefetcher(
+            new BackgroundFetchScheduler(1), 1, id -> file.read(), Duration.ofMillis(50));
+    prefetcher.submit(new SliceBlockId(1, 0, 1));
     Threads.await(reading);
     prefetcher.close();
     assertThat(answer.getCount()).isEqualTo(1);

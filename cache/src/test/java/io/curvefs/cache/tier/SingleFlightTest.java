@@ -2,7 +2,7 @@ package io.curvefs.cache.tier;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 
 class SingleFlightTest {
   private static final int THREADS = 16;
-  private static final BlockId BLOCK = new BlockId(1, 1, 100_000);
+  private static final SliceBlockId BLOCK = new SliceBlockId(1, 1, 100_000);
 
   private final PagePool pool = new PagePool(16L << 20);
   private final Set<Thread> stuck = ConcurrentHashMap.newKeySet();
@@ -183,7 +183,7 @@ class SingleFlightTest {
         thread ->
             () -> {
               for (int round = 0; round < 300; round++) {
-                BlockId id = new BlockId(round % 3, 0, 1000);
+                SliceBlockId id = new SliceBlockId(round % 3, 0, 1000);
                 TestBlocks.assertAndRelease(
                     flights.load(id, () -> TestBlocks.content(pool, id)), id);
               }

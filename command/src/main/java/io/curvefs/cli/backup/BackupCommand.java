@@ -1,9 +1,9 @@
 package io.curvefs.cli.backup;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
           + " 'curvefs restore' to restore the metadata.",
       "Prints nothing on success if standard output is not a terminal."
     })
-public final class BackupCommand extends AdminCommand {
+public final class BackupCommand extends MetaServerRequestCommand {
   private static final int BUFFER_BYTES = 1 << 20;
 
   @Parameters(
@@ -51,7 +51,7 @@ public final class BackupCommand extends AdminCommand {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
       try (AdminClient client = connect();
-          ClusterSnapshot cut = ClusterSnapshot.take(client)) {
+          MetadataSnapshot cut = MetadataSnapshot.take(client)) {
         saved = write(cut, whole.partial());
       }
       whole.publish();
@@ -60,7 +60,7 @@ public final class BackupCommand extends AdminCommand {
     }
   }
 
-  private static BackupSummary write(ClusterSnapshot cut, Path partial) throws IOException {
+  private static BackupSummary write(MetadataSnapshot cut, Path partial) throws IOException {
     try (FileOutputStream out = new FileOutputStream(partial.toFile());
         OutputStream buffered = new BufferedOutputStream(out, BUFFER_BYTES);
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("backup", cut.estimatedRows())) {

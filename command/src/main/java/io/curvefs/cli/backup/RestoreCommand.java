@@ -5,7 +5,7 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.metaserver.backup.BackupReader;
-import io.curvefs.metaserver.backup.RestoredDirectory;
+import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import java.io.BufferedInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -54,7 +54,8 @@ public final class RestoreCommand implements Callable<Integer> {
     try (InputStream in = new BufferedInputStream(Files.newInputStream(file), BUFFER_BYTES);
         TerminalProgressBar bar = TerminalProgressBar.ofBytes("restore", size)) {
       BackupReader backup = new BackupReader(in, file.toString());
-      RestoredDirectory.write(backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
+      DataDirectoryRestorer.write(
+          backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
       result.put("data_dir", directory.toString());
       result.put("cluster", backup.header().getClusterUuid());
       result.put("time", TimeFormat.instant(backup.header().getTime()).toString());

@@ -1,7 +1,7 @@
 package io.curvefs.cli.bench;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
@@ -124,7 +124,7 @@ public final class BenchCommand implements Callable<Integer> {
     private String secretKey = "";
 
     S3Location location(Path directory) throws IOException {
-      String mounted = MountHandle.containing(directory.toRealPath()).bucket();
+      String mounted = MountControlClient.containing(directory.toRealPath()).bucket();
       int slash = mounted.lastIndexOf('/');
       return AddressingStyleDetector.detect(
           new S3Location(

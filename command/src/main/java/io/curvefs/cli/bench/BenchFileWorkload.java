@@ -1,6 +1,6 @@
 package io.curvefs.cli.bench;
 
-import static io.curvefs.cli.bench.TestDataGenerator.PIECE_BYTES;
+import static io.curvefs.cli.bench.BenchDataGenerator.PIECE_BYTES;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
@@ -25,7 +25,7 @@ import java.util.zip.CRC32C;
 final class BenchFileWorkload {
   private final BenchOptions options;
   private final int threads;
-  private final List<TestDataGenerator> contents;
+  private final List<BenchDataGenerator> contents;
   private final List<ByteBuffer> readBuffers;
 
   /** Expected checksums, by thread and file. */
@@ -34,7 +34,7 @@ final class BenchFileWorkload {
   BenchFileWorkload(BenchOptions options, int threads, long seed) {
     this.options = options;
     this.threads = threads;
-    contents = TestDataGenerator.forThreads(threads, seed, PIECE_BYTES);
+    contents = BenchDataGenerator.forThreads(threads, seed, PIECE_BYTES);
     readBuffers = ParallelRunner.buffers(threads, PIECE_BYTES);
     checksums = new int[threads][1 + options.smallFiles()];
     for (int thread = 0; thread < threads; thread++) {
@@ -110,7 +110,7 @@ final class BenchFileWorkload {
         int length = (int) Math.min(PIECE_BYTES, options.bigFileBytes() - at);
         ByteBuffer piece = contents.get(thread).piece(number(thread, 0), at, length);
         long began = System.nanoTime();
-        TestDataGenerator.writeAll(channel, piece);
+        BenchDataGenerator.writeAll(channel, piece);
         latencies.addSince(began);
       }
       channel.force(true);

@@ -10,7 +10,7 @@ import java.util.List;
  * @param cost resource usage of the mount process; zero if the directory is not on a CurveFS mount
  */
 record BenchMeasurement(
-    double perSecond, List<LatencyRecorder> latencies, MountProbe.MountUsageSample cost) {
+    double perSecond, List<LatencyRecorder> latencies, MountResourceSampler.MountUsageSample cost) {
   /** Aggregates the measurements of several rounds. */
   static MeasurementSummary summary(List<BenchMeasurement> rounds) {
     long[] nanos =
@@ -19,10 +19,12 @@ record BenchMeasurement(
             .flatMapToLong(LatencyRecorder::nanos)
             .sorted()
             .toArray();
-    MountProbe.MountUsageSample cost =
+    MountResourceSampler.MountUsageSample cost =
         rounds.stream()
             .map(BenchMeasurement::cost)
-            .reduce(MountProbe.MountUsageSample.NONE, MountProbe.MountUsageSample::plus)
+            .reduce(
+                MountResourceSampler.MountUsageSample.NONE,
+                MountResourceSampler.MountUsageSample::plus)
             .dividedBy(rounds.size());
     List<Double> rates = rounds.stream().map(BenchMeasurement::perSecond).toList();
     return new MeasurementSummary(
@@ -47,5 +49,5 @@ record BenchMeasurement(
       List<Double> rounds,
       long medianNanos,
       long p99Nanos,
-      MountProbe.MountUsageSample cost) {}
+      MountResourceSampler.MountUsageSample cost) {}
 }

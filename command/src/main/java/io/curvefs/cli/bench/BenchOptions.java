@@ -38,11 +38,11 @@ public record BenchOptions(
   private static final int WARM_UP_SMALL_FILES = 100;
 
   public BenchOptions {
-    OptionRange.require("--big-file-size", bigFileBytes, 1, BIG_BYTES_MAX);
-    OptionRange.require("--small-files", smallFiles, 1, SMALL_FILES_MAX);
-    OptionRange.require("--small-size", smallBytes, 1, SMALL_BYTES_MAX);
-    OptionRange.require("--threads", threads, 1, THREADS_MAX);
-    OptionRange.require("--rounds", rounds, 1, ROUNDS_MAX);
+    BenchOptionValidator.require("--big-file-size", bigFileBytes, 1, BIG_BYTES_MAX);
+    BenchOptionValidator.require("--small-files", smallFiles, 1, SMALL_FILES_MAX);
+    BenchOptionValidator.require("--small-size", smallBytes, 1, SMALL_BYTES_MAX);
+    BenchOptionValidator.require("--threads", threads, 1, THREADS_MAX);
+    BenchOptionValidator.require("--rounds", rounds, 1, ROUNDS_MAX);
   }
 
   /** Returns a copy with little data, for the unmeasured warm-up round. */

@@ -58,7 +58,7 @@ public record BenchReport(
               .formatted(RawS3Benchmark.IN_FLIGHT, ByteSize.text(RawS3Benchmark.OBJECT_BYTES)));
       text.append(rawRatios());
     }
-    MountProbe probe = directory.probe();
+    MountResourceSampler probe = directory.probe();
     if (probe != null) {
       text.append("\nCost to the mount, mean of the rounds\n").append(costs());
       text.append(
@@ -141,7 +141,8 @@ public record BenchReport(
   private TextTable costs() {
     TextTable table = new TextTable("ITEM", "CPU", "S3 PUT", "S3 GET", "METADATA", "OPERATIONS");
     for (MeasurementSeries series : series(ITEMS)) {
-      MountProbe.MountUsageSample cost = results.summary(TargetRole.DIRECTORY, series).cost();
+      MountResourceSampler.MountUsageSample cost =
+          results.summary(TargetRole.DIRECTORY, series).cost();
       table.row(
           series.title(),
           "%.2f s".formatted(cost.cpuSeconds()),
@@ -177,7 +178,7 @@ public record BenchReport(
     if (baseline != null) {
       values.put("baseline", place(TargetRole.BASELINE, baseline));
     }
-    MountProbe probe = directory.probe();
+    MountResourceSampler probe = directory.probe();
     if (probe != null) {
       Map<String, Object> process = new LinkedHashMap<>();
       process.put("pid", probe.pid());

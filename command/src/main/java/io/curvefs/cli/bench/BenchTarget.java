@@ -1,6 +1,6 @@
 package io.curvefs.cli.bench;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * @param files the benchmark's temporary subdirectory
  * @param probe probe of the CurveFS mount that contains it; null if there is none
  */
-record BenchTarget(Path directory, Path files, @Nullable MountProbe probe) {
+record BenchTarget(Path directory, Path files, @Nullable MountResourceSampler probe) {
   /** Creates the temporary subdirectory and registers its removal. */
   static BenchTarget create(Path directory, ShutdownCloser cleanup) throws IOException {
     if (!Files.isDirectory(directory)) {
@@ -29,13 +29,15 @@ record BenchTarget(Path directory, Path files, @Nullable MountProbe probe) {
     Path real = directory.toRealPath();
     boolean isOurs = MountTable.containing(real).isPresent();
     return new BenchTarget(
-        directory, files, isOurs ? new MountProbe(MountHandle.containing(real)) : null);
+        directory,
+        files,
+        isOurs ? new MountResourceSampler(MountControlClient.containing(real)) : null);
   }
 
   /** Drops these files' data from the caches, as far as they can be controlled. */
   void makeCold(List<Path> cached) throws IOException {
     if (probe == null) {
-      PageCache.drop(cached);
+      KernelPageCacheDropper.drop(cached);
     } else {
       probe.makeCold();
     }
@@ -48,7 +50,7 @@ record BenchTarget(Path directory, Path files, @Nullable MountProbe probe) {
         : "the mount drops memory, disk, page and metadata caches; the object store keeps its own";
   }
 
-  MountProbe.MountUsageSample cost() throws IOException {
-    return probe == null ? MountProbe.MountUsageSample.NONE : probe.read();
+  MountResourceSampler.MountUsageSample cost() throws IOException {
+    return probe == null ? MountResourceSampler.MountUsageSample.NONE : probe.read();
   }
 }

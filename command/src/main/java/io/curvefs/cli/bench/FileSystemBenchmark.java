@@ -150,12 +150,12 @@ public final class FileSystemBenchmark implements AutoCloseable {
     for (int thread = 0; thread < round.threads; thread++) {
       latencies.add(new LatencyRecorder(share.work.operations(item)));
     }
-    MountProbe.MountUsageSample before = share.target.cost();
+    MountResourceSampler.MountUsageSample before = share.target.cost();
     double seconds =
         workers.run(
             round.threads,
             thread -> share.work.run(item, share.files, thread, latencies.get(thread)));
-    MountProbe.MountUsageSample cost = share.target.cost().since(before);
+    MountResourceSampler.MountUsageSample cost = share.target.cost().since(before);
     long amount =
         item.big() ? round.bigBytes() : latencies.stream().mapToLong(LatencyRecorder::count).sum();
     BenchMeasurement measured = new BenchMeasurement(amount / seconds, latencies, cost);

@@ -4,7 +4,7 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -32,7 +32,7 @@ final class RawS3Benchmark implements AutoCloseable {
    * @param workers the worker threads; the caller retains ownership
    */
   RawS3Benchmark(S3Location location, ParallelRunner workers) {
-    this.store = S3ObjectStore.open(location, S3Limits.DEFAULTS);
+    this.store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS);
     this.workers = workers;
   }
 
@@ -47,7 +47,7 @@ final class RawS3Benchmark implements AutoCloseable {
       this.seed = seed;
       this.bytes = bytes;
       checksums = new int[Math.toIntExact((bytes + OBJECT_BYTES - 1) / OBJECT_BYTES)];
-      TestDataGenerator content = new TestDataGenerator(seed, OBJECT_BYTES);
+      BenchDataGenerator content = new BenchDataGenerator(seed, OBJECT_BYTES);
       for (int i = 0; i < checksums.length; i++) {
         checksums[i] = content.checksum(i, length(i));
       }
@@ -60,8 +60,8 @@ final class RawS3Benchmark implements AutoCloseable {
 
   /** Writes the objects and returns bytes per second. */
   double put(TestObjectSet objects) throws IOException {
-    List<TestDataGenerator> contents =
-        TestDataGenerator.forThreads(IN_FLIGHT, objects.seed, OBJECT_BYTES);
+    List<BenchDataGenerator> contents =
+        BenchDataGenerator.forThreads(IN_FLIGHT, objects.seed, OBJECT_BYTES);
     return rate(
         objects,
         (member, index) -> {

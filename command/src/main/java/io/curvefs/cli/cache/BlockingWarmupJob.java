@@ -1,12 +1,12 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.util.List;
 
@@ -14,14 +14,15 @@ import java.util.List;
 final class BlockingWarmupJob {
   private BlockingWarmupJob() {}
 
-  static WarmupCommand.MountJob run(List<String> paths, WarmupJobKind kind, WarmupTarget storage)
+  static WarmupCommand.MountJob run(
+      List<String> paths, WarmupJobKind kind, WarmupTierSelection storage)
       throws IOException, InterruptedException {
-    MountHandle mount = WarmupPathTranslator.mountOf(paths, null, '\n');
-    WarmupHandle warmups = new WarmupHandle(mount);
-    WarmupHandle.JobSubmission request =
+    MountControlClient mount = WarmupPathTranslator.mountOf(paths, null, '\n');
+    WarmupControlClient warmups = new WarmupControlClient(mount);
+    WarmupControlClient.JobSubmission request =
         warmups.request(WarmupJobRequest.of(kind, String.join(" ", paths), storage));
     new WarmupPathTranslator(mount.root()).addArguments(paths, request);
-    WarmupJobStatus job = WarmupProgress.await(warmups, request.begin(), true);
+    WarmupJobStatus job = WarmupProgressDisplay.await(warmups, request.begin(), true);
     requireDone(job);
     return new WarmupCommand.MountJob(warmups, job);
   }
@@ -34,7 +35,7 @@ final class BlockingWarmupJob {
   static void requireDone(WarmupJobStatus job) throws IOException {
     if (job.state() != WarmupJobState.DONE) {
       String why = job.message().isEmpty() ? "" : ": " + job.message();
-      throw new IOException("job " + job.id() + " is " + WarmupReport.state(job) + why);
+      throw new IOException("job " + job.id() + " is " + WarmupStatusPrinter.state(job) + why);
     }
   }
 }

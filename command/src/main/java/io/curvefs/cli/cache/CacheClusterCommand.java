@@ -1,10 +1,10 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cache.memcached.ServerCapacity;
+import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -57,7 +57,7 @@ public final class CacheClusterCommand {
         "Register memcached servers as a named cache cluster. Each server is checked first.",
         "With --replace, these servers replace those of an existing cluster."
       })
-  static final class CacheClusterAddCommand extends AdminCommand {
+  static final class CacheClusterAddCommand extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -127,7 +127,7 @@ public final class CacheClusterCommand {
         "Add memcached servers to a cache cluster, or change their weights.",
         "Mounts keep running, and only the share of these servers moves."
       })
-  static final class AddServer extends AdminCommand {
+  static final class AddServer extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -157,7 +157,7 @@ public final class CacheClusterCommand {
         "Remove memcached servers from a cache cluster. They are not contacted.",
         "Mounts keep running, and fetch only the share of these servers again."
       })
-  static final class RemoveServer extends AdminCommand {
+  static final class RemoveServer extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -250,7 +250,7 @@ public final class CacheClusterCommand {
       name = "list",
       description =
           "List cache clusters, the file systems that use them, and each server's status.")
-  static final class CacheClusterListCommand extends AdminCommand {
+  static final class CacheClusterListCommand extends MetaServerRequestCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -302,7 +302,7 @@ public final class CacheClusterCommand {
           : "does not respond: " + state.problem();
     }
 
-    private static String ssdText(ServerCapacity capacity) {
+    private static String ssdText(MemcachedServerCapacity capacity) {
       if (!capacity.hasSsd()) {
         return "";
       }
@@ -355,7 +355,7 @@ public final class CacheClusterCommand {
       name = "remove",
       description =
           "Unregister a cache cluster that no file system uses. Its servers are not touched.")
-  static final class CacheClusterRemoveCommand extends AdminCommand {
+  static final class CacheClusterRemoveCommand extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -380,7 +380,7 @@ public final class CacheClusterCommand {
         "Make a file system use a cache cluster, replacing any previous one.",
         "Running mounts switch within seconds."
       })
-  static final class CacheClusterBindCommand extends AdminCommand {
+  static final class CacheClusterBindCommand extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -405,7 +405,7 @@ public final class CacheClusterCommand {
   }
 
   @Command(name = "unbind", description = "Stop a file system's mounts from using memcached.")
-  static final class CacheClusterUnbindCommand extends AdminCommand {
+  static final class CacheClusterUnbindCommand extends MetaServerRequestCommand {
     @Option(
         names = "--fs",
         required = true,
@@ -422,7 +422,7 @@ public final class CacheClusterCommand {
     }
   }
 
-  private static void bind(AdminCommand command, String fileSystem, String cluster)
+  private static void bind(MetaServerRequestCommand command, String fileSystem, String cluster)
       throws IOException {
     BindCacheClusterRequest.Builder request =
         BindCacheClusterRequest.newBuilder().setFileSystem(fileSystem).setCluster(cluster);
@@ -430,7 +430,8 @@ public final class CacheClusterCommand {
         CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
   }
 
-  private static List<CacheClusterStatus> listClusters(AdminCommand command) throws IOException {
+  private static List<CacheClusterStatus> listClusters(MetaServerRequestCommand command)
+      throws IOException {
     ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
     return command
         .callCoordinatorOnce(

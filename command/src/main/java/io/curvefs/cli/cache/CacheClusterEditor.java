@@ -2,7 +2,7 @@ package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CoordinateRequest;
@@ -73,7 +73,7 @@ record CacheClusterEditor(AdminClient client, String name) {
             after,
             PutCacheClusterRequest.newBuilder().setReplace(true).setBasedOn(current.getVersion()));
         return new Change(before, after);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.CHANGED || attempt == ATTEMPTS_MAX) {
           throw e;
         }

@@ -1,6 +1,6 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cache.memcached.MemcachedServer;
+import io.curvefs.cache.memcached.WeightedMemcachedAddress;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.runtime.rpc.HostPort;
@@ -49,10 +49,13 @@ record CacheMembers(Map<HostPort, Integer> weights) {
         return new Given(address, null);
       }
       int weight = parts[1].matches("[0-9]{1,5}") ? Integer.parseInt(parts[1]) : 0;
-      if (weight < 1 || weight > MemcachedServer.WEIGHT_MAX) {
+      if (weight < 1 || weight > WeightedMemcachedAddress.WEIGHT_MAX) {
         throw new IllegalArgumentException(
             "the weight in '%s' must be a whole number from 1 to %d; the default is %d"
-                .formatted(text, MemcachedServer.WEIGHT_MAX, MemcachedServer.WEIGHT_DEFAULT));
+                .formatted(
+                    text,
+                    WeightedMemcachedAddress.WEIGHT_MAX,
+                    WeightedMemcachedAddress.WEIGHT_DEFAULT));
       }
       return new Given(address, weight);
     }
@@ -63,7 +66,7 @@ record CacheMembers(Map<HostPort, Integer> weights) {
     for (CacheServer server : cluster.getServersList()) {
       weights.put(
           new HostPort(server.getHost(), server.getPort()),
-          MemcachedServer.weightOf(server.getWeight()));
+          WeightedMemcachedAddress.weightOf(server.getWeight()));
     }
     return new CacheMembers(weights);
   }
@@ -77,7 +80,7 @@ record CacheMembers(Map<HostPort, Integer> weights) {
                 CacheServer.newBuilder()
                     .setHost(address.host())
                     .setPort(address.port())
-                    .setWeight(weight == MemcachedServer.WEIGHT_DEFAULT ? 0 : weight)
+                    .setWeight(weight == WeightedMemcachedAddress.WEIGHT_DEFAULT ? 0 : weight)
                     .build()));
     return servers;
   }
@@ -95,7 +98,8 @@ record CacheMembers(Map<HostPort, Integer> weights) {
         .forEach(server -> next.put(server.address(), Objects.requireNonNull(server.weight())));
     List<HostPort> unweighted =
         given.stream().map(Given::address).filter(address -> !next.containsKey(address)).toList();
-    int usual = next.isEmpty() ? MemcachedServer.WEIGHT_DEFAULT : median(next.values().stream());
+    int usual =
+        next.isEmpty() ? WeightedMemcachedAddress.WEIGHT_DEFAULT : median(next.values().stream());
     List<HostPort> measured = next.keySet().stream().filter(capacities::containsKey).toList();
     ToDoubleFunction<HostPort> bytesPerWeight =
         address ->
@@ -121,7 +125,7 @@ record CacheMembers(Map<HostPort, Integer> weights) {
   private static int rounded(double weight, int usual) {
     return Math.abs(weight - usual) <= usual * TOLERANCE
         ? usual
-        : (int) Math.max(1, Math.min(MemcachedServer.WEIGHT_MAX, Math.round(weight)));
+        : (int) Math.max(1, Math.min(WeightedMemcachedAddress.WEIGHT_MAX, Math.round(weight)));
   }
 
   /** Only the servers that match. */

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cache.memcached.MemcachedTier;
-import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
@@ -55,7 +55,7 @@ final class MemcachedProbe {
       String version,
       long bytesUsed,
       long ssdBytesUsed,
-      ServerCapacity capacity,
+      MemcachedServerCapacity capacity,
       long itemBytesMax,
       @Nullable String problem) {
     boolean isResponsive() {
@@ -116,7 +116,7 @@ final class MemcachedProbe {
           version.substring("VERSION ".length()),
           number(stats, "bytes"),
           Long.parseLong(stats.getOrDefault("extstore_bytes_used", "0")),
-          ServerCapacity.of(stats, settings),
+          MemcachedServerCapacity.of(stats, settings),
           number(settings, "item_size_max"),
           null);
     } catch (SocketTimeoutException e) {
@@ -130,7 +130,7 @@ final class MemcachedProbe {
   }
 
   private static ProbeResult failed(HostPort server, String problem) {
-    return new ProbeResult(server, "", 0, 0, ServerCapacity.NONE, 0, problem);
+    return new ProbeResult(server, "", 0, 0, MemcachedServerCapacity.NONE, 0, problem);
   }
 
   private static long number(Map<String, String> stats, String name) throws IOException {

@@ -16,7 +16,7 @@ final class RecentWarmupRate {
   /** Formats the recent rate, and the remaining time at that rate. */
   String format(WarmupJobStatus job) {
     if (job.runningMillis() == 0) { // the job is queued behind others, possibly for days
-      return WarmupReport.rate(job);
+      return WarmupStatusPrinter.rate(job);
     }
     while (!samples.isEmpty()
         && job.runningMillis() - samples.getFirst().runningMillis() > WINDOW_MILLIS) {
@@ -24,7 +24,7 @@ final class RecentWarmupRate {
     }
     samples.add(job);
     return samples.size() == 1
-        ? WarmupReport.rate(job)
-        : WarmupReport.rate(samples.getFirst(), job);
+        ? WarmupStatusPrinter.rate(job)
+        : WarmupStatusPrinter.rate(samples.getFirst(), job);
   }
 }

@@ -51,7 +51,7 @@ final class RereadableList implements AutoCloseable {
    */
   static RereadableList ofLines(String list) throws IOException {
     RereadableList given = open(list);
-    ListFileFormat typed = ListFileFormat.of(given.newStream().readNBytes(SAMPLE_BYTES));
+    PathListFormat typed = PathListFormat.of(given.newStream().readNBytes(SAMPLE_BYTES));
     if (typed.isPlain()) {
       return given;
     }

@@ -1,15 +1,15 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupShare;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -55,7 +55,7 @@ final class WarmupAddCommand implements Callable<Integer> {
       paramLabel = "WHERE",
       description =
           "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
-  private @Nullable WarmupTarget storage;
+  private @Nullable WarmupTierSelection storage;
 
   @Option(
       names = "--threads",
@@ -84,7 +84,7 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(names = "--force", description = "Start even if the data does not fit in the cache.")
   private boolean force;
 
-  @Mixin private FailedListOptions failed;
+  @Mixin private FailedPathListOptions failed;
 
   @Option(
       names = "--distribute",
@@ -120,20 +120,21 @@ final class WarmupAddCommand implements Callable<Integer> {
   public Integer call() throws IOException, InterruptedException {
     String list = list();
     WarmupShare share = distribute == null ? WarmupShare.ALL : WarmupShare.parse(distribute);
-    WarmupTarget usual = distribute == null ? WarmupTarget.DISK : WarmupTarget.MEMCACHED;
+    WarmupTierSelection usual =
+        distribute == null ? WarmupTierSelection.DISK : WarmupTierSelection.MEMCACHED;
     long windowBytes = windowBytes();
-    WarmupHandle warmups;
+    WarmupControlClient warmups;
     int id;
     try (RereadableList given = list == null ? null : openList(list)) {
       if (given != null && given.isEmpty() && paths.isEmpty()) {
         System.err.println("curvefs: the list is empty: nothing to warm");
         return 0;
       }
-      MountHandle mount =
+      MountControlClient mount =
           WarmupPathTranslator.mountOf(
               paths, given == null ? null : given.newStream(), failed.separator());
-      warmups = new WarmupHandle(mount);
-      WarmupHandle.JobSubmission request =
+      warmups = new WarmupControlClient(mount);
+      WarmupControlClient.JobSubmission request =
           warmups.request(
               new WarmupJobRequest(
                   WarmupJobKind.ADD,
@@ -182,7 +183,7 @@ final class WarmupAddCommand implements Callable<Integer> {
     return bytes;
   }
 
-  private int printJobId(WarmupHandle warmups, int id) {
+  private int printJobId(WarmupControlClient warmups, int id) {
     if (json) {
       JsonOutput.print(Map.of("mount", FileNameCodec.of(warmups.mount().root()), "id", id));
     } else {
@@ -191,7 +192,7 @@ final class WarmupAddCommand implements Callable<Integer> {
     return 0;
   }
 
-  private int watch(WarmupHandle warmups, int id) throws IOException, InterruptedException {
+  private int watch(WarmupControlClient warmups, int id) throws IOException, InterruptedException {
     String call = " " + id + " --mount " + FileNameCodec.of(warmups.mount().root());
     Thread leaving =
         new Thread(
@@ -203,16 +204,16 @@ final class WarmupAddCommand implements Callable<Integer> {
     Runtime.getRuntime().addShutdownHook(leaving);
     WarmupJobStatus job;
     try {
-      job = WarmupProgress.await(warmups, id, json);
+      job = WarmupProgressDisplay.await(warmups, id, json);
     } finally {
       Runtime.getRuntime().removeShutdownHook(leaving);
     }
     failed.write(warmups, job);
     if (json) {
-      JsonOutput.print(WarmupReport.json(warmups, job));
+      JsonOutput.print(WarmupStatusPrinter.json(warmups, job));
     } else {
-      WarmupReport.printResult(warmups, job);
+      WarmupStatusPrinter.printResult(warmups, job);
     }
-    return WarmupReport.exitStatus(job);
+    return WarmupStatusPrinter.exitStatus(job);
   }
 }

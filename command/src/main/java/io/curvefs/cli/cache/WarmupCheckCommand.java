@@ -3,10 +3,10 @@ package io.curvefs.cli.cache;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.TierCount;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -35,14 +35,14 @@ final class WarmupCheckCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     WarmupCommand.MountJob done =
-        BlockingWarmupJob.run(paths, WarmupJobKind.CHECK, WarmupTarget.BOTH);
+        BlockingWarmupJob.run(paths, WarmupJobKind.CHECK, WarmupTierSelection.BOTH);
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(values(job));
     } else {
       System.out.printf(
           "%d files, %s%n", job.filesCached(), ByteSize.text((double) job.bytesDone()));
-      for (TierCount count : job.tiers()) {
+      for (WarmupTierUsage count : job.tiers()) {
         System.out.printf(
             "  %-9s %d files, %s, %.1f %%%n",
             count.tier().name().toLowerCase(Locale.ROOT),
@@ -54,14 +54,14 @@ final class WarmupCheckCommand implements Callable<Integer> {
         }
       }
       if (job.filesFailed() > 0) {
-        WarmupReport.printResult(done.mount(), job);
+        WarmupStatusPrinter.printResult(done.mount(), job);
       }
     }
     boolean isKnown = job.tiers().stream().allMatch(count -> count.problem().isEmpty());
-    return isKnown ? WarmupReport.exitStatus(job) : 1;
+    return isKnown ? WarmupStatusPrinter.exitStatus(job) : 1;
   }
 
-  private static double percent(WarmupJobStatus job, TierCount count) {
+  private static double percent(WarmupJobStatus job, WarmupTierUsage count) {
     return job.bytesDone() > 0
         ? PERCENT * count.bytes() / job.bytesDone()
         : PERCENT * count.files() / Math.max(1, job.filesCached());
@@ -69,7 +69,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
 
   private static JsonObject values(WarmupJobStatus job) {
     JsonObject tiers = new JsonObject();
-    for (TierCount count : job.tiers()) {
+    for (WarmupTierUsage count : job.tiers()) {
       tiers.put(
           count.tier().name().toLowerCase(Locale.ROOT),
           new JsonObject()

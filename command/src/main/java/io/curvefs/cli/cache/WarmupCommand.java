@@ -1,8 +1,8 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cache.queue.DaemonThreads;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -39,7 +39,7 @@ public final class WarmupCommand {
   private WarmupCommand() {}
 
   /** A job and the mount it belongs to. */
-  record MountJob(WarmupHandle mount, WarmupJobStatus job) {}
+  record MountJob(WarmupControlClient mount, WarmupJobStatus job) {}
 
   /**
    * Finds a job by its number.
@@ -50,11 +50,12 @@ public final class WarmupCommand {
     List<MountJob> found = new ArrayList<>();
     boolean isComplete = true;
     if (directory != null) {
-      WarmupHandle handle = new WarmupHandle(MountHandle.containing(directory.toAbsolutePath()));
+      WarmupControlClient handle =
+          new WarmupControlClient(MountControlClient.containing(directory.toAbsolutePath()));
       handle.job(id).ifPresent(job -> found.add(new MountJob(handle, job)));
     } else {
-      List<MountHandle> mounts = MountHandle.all();
-      Map<WarmupHandle, Optional<WarmupJobStatus>> answers =
+      List<MountControlClient> mounts = MountControlClient.all();
+      Map<WarmupControlClient, Optional<WarmupJobStatus>> answers =
           queryAll(mounts, handle -> handle.job(id));
       answers.forEach(
           (handle, job) -> job.ifPresent(there -> found.add(new MountJob(handle, there))));
@@ -79,7 +80,7 @@ public final class WarmupCommand {
   /** A query to one mount. */
   @FunctionalInterface
   interface MountQuery<T> {
-    T query(WarmupHandle mount) throws IOException;
+    T query(WarmupControlClient mount) throws IOException;
   }
 
   /**
@@ -87,18 +88,21 @@ public final class WarmupCommand {
    *
    * @return the responses in the order of the mounts; failures are printed to standard error
    */
-  static <T> Map<WarmupHandle, T> queryAll(List<MountHandle> mounts, MountQuery<T> question) {
-    Map<WarmupHandle, CompletableFuture<T>> asked = new LinkedHashMap<>();
-    for (MountHandle mount : mounts) {
-      WarmupHandle handle = new WarmupHandle(mount);
-      asked.put(handle, DaemonThreads.start("warmup-ask", () -> question.query(handle)));
+  static <T> Map<WarmupControlClient, T> queryAll(
+      List<MountControlClient> mounts, MountQuery<T> question) {
+    Map<WarmupControlClient, CompletableFuture<T>> asked = new LinkedHashMap<>();
+    for (MountControlClient mount : mounts) {
+      WarmupControlClient handle = new WarmupControlClient(mount);
+      asked.put(handle, AbandonableCallRunner.start("warmup-ask", () -> question.query(handle)));
     }
-    Map<WarmupHandle, T> answers = new LinkedHashMap<>();
+    Map<WarmupControlClient, T> answers = new LinkedHashMap<>();
     asked.forEach(
         (handle, answer) -> {
           String name = "the mount at " + handle.mount().root();
           try {
-            answers.put(handle, DaemonThreads.await(name, answer, DaemonThreads.RESPONSE_TIMEOUT));
+            answers.put(
+                handle,
+                AbandonableCallRunner.await(name, answer, AbandonableCallRunner.RESPONSE_TIMEOUT));
           } catch (IOException e) {
             System.err.println("curvefs: " + e.getMessage());
           }

@@ -2,10 +2,10 @@ package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.TierCount;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,7 +25,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
       names = "--storage",
       paramLabel = "WHERE",
       description = "Cache to evict from: disk, memcached or both. Default: ${DEFAULT-VALUE}")
-  private WarmupTarget storage = WarmupTarget.DISK;
+  private WarmupTierSelection storage = WarmupTierSelection.DISK;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -35,10 +35,10 @@ final class WarmupEvictCommand implements Callable<Integer> {
     WarmupCommand.MountJob done = BlockingWarmupJob.run(paths, WarmupJobKind.EVICT, storage);
     WarmupJobStatus job = done.job();
     if (json) {
-      JsonOutput.print(WarmupReport.json(done.mount(), job));
-      return WarmupReport.exitStatus(job);
+      JsonOutput.print(WarmupStatusPrinter.json(done.mount(), job));
+      return WarmupStatusPrinter.exitStatus(job);
     }
-    for (TierCount count : job.tiers()) {
+    for (WarmupTierUsage count : job.tiers()) {
       System.out.printf(
           "%s: %d files, %s evicted%n",
           count.tier().name().toLowerCase(Locale.ROOT),
@@ -46,8 +46,8 @@ final class WarmupEvictCommand implements Callable<Integer> {
           ByteSize.text((double) count.bytes()));
     }
     if (job.filesFailed() > 0) {
-      WarmupReport.printResult(done.mount(), job);
+      WarmupStatusPrinter.printResult(done.mount(), job);
     }
-    return WarmupReport.exitStatus(job);
+    return WarmupStatusPrinter.exitStatus(job);
   }
 }

@@ -1,8 +1,8 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
@@ -31,12 +31,12 @@ final class WarmupListCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    List<MountHandle> mounts =
+    List<MountControlClient> mounts =
         directory == null
-            ? MountHandle.all()
-            : List.of(MountHandle.containing(directory.toAbsolutePath()));
+            ? MountControlClient.all()
+            : List.of(MountControlClient.containing(directory.toAbsolutePath()));
     Map<String, List<WarmupJobStatus>> all = new LinkedHashMap<>();
-    WarmupCommand.queryAll(mounts, WarmupHandle::jobs)
+    WarmupCommand.queryAll(mounts, WarmupControlClient::jobs)
         .forEach((mount, jobs) -> all.put(FileNameCodec.of(mount.mount().root()), jobs));
     int exit = all.size() == mounts.size() ? 0 : 1;
     if (json) {
@@ -46,7 +46,7 @@ final class WarmupListCommand implements Callable<Integer> {
     all.forEach(
         (mount, jobs) -> {
           System.out.println(mount + (jobs.isEmpty() ? ": no warmups" : ":"));
-          jobs.forEach(job -> System.out.println("  " + WarmupReport.line(job)));
+          jobs.forEach(job -> System.out.println("  " + WarmupStatusPrinter.line(job)));
         });
     return exit;
   }

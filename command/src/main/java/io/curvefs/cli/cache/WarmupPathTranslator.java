@@ -1,9 +1,9 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.warmup.PathList;
+import io.curvefs.client.warmup.WarmupPathListReader;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -36,7 +36,7 @@ final class WarmupPathTranslator {
   }
 
   /** Returns the mount of the first path that is inside a mount. */
-  static MountHandle mountOf(List<String> arguments, @Nullable InputStream list, char end)
+  static MountControlClient mountOf(List<String> arguments, @Nullable InputStream list, char end)
       throws IOException {
     IOException failure = new IOException("no files given: pass a PATH or --filelist");
     for (String argument : arguments) {
@@ -58,9 +58,9 @@ final class WarmupPathTranslator {
     throw failure;
   }
 
-  private static MountHandle containing(String text) throws IOException {
+  private static MountControlClient containing(String text) throws IOException {
     try {
-      return MountHandle.containing(FileNameCodec.path(text));
+      return MountControlClient.containing(FileNameCodec.path(text));
     } catch (InvalidPathException e) {
       throw new IOException(text + " is not a valid path", e);
     }
@@ -73,7 +73,8 @@ final class WarmupPathTranslator {
   }
 
   /** Adds command-line arguments to the request, as the raw bytes that were typed. */
-  void addArguments(List<String> arguments, WarmupHandle.JobSubmission request) throws IOException {
+  void addArguments(List<String> arguments, WarmupControlClient.JobSubmission request)
+      throws IOException {
     for (String argument : arguments) {
       request.add(toMountPath(new String(FileNameCodec.bytes(argument), BYTES)).getBytes(BYTES));
     }
@@ -84,7 +85,8 @@ final class WarmupPathTranslator {
    *
    * @param end the line terminator: newline or NUL
    */
-  void addList(InputStream list, char end, WarmupHandle.JobSubmission request) throws IOException {
+  void addList(InputStream list, char end, WarmupControlClient.JobSubmission request)
+      throws IOException {
     for (String line = line(list, end); line != null; line = line(list, end)) {
       request.add(toMountPath(line).getBytes(BYTES));
     }
@@ -117,7 +119,7 @@ final class WarmupPathTranslator {
     if (inside == null) {
       inside = insideByLinks(absolute);
     }
-    return inside == null ? PathList.OUTSIDE + given : inside;
+    return inside == null ? WarmupPathListReader.OUTSIDE + given : inside;
   }
 
   private @Nullable String inside(String absolute) {
@@ -155,7 +157,7 @@ final class WarmupPathTranslator {
   /** Converts a path that the mount reports to a path on this host. */
   byte[] toHostPath(byte[] path) {
     String listed = new String(path, BYTES);
-    boolean outside = listed.indexOf(PathList.OUTSIDE) == 0;
+    boolean outside = listed.indexOf(WarmupPathListReader.OUTSIDE) == 0;
     String mount = root.equals("/") ? "" : root;
     return (outside ? listed.substring(1) : mount + listed).getBytes(BYTES);
   }

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
@@ -37,7 +37,7 @@ final class WarmupStatusCommand implements Callable<Integer> {
   @Option(names = "--skipped", description = "List the skipped files, with reasons.")
   private boolean skipped;
 
-  @Mixin private FailedListOptions failed;
+  @Mixin private FailedPathListOptions failed;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -45,23 +45,23 @@ final class WarmupStatusCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     WarmupCommand.MountJob found = WarmupCommand.find(id, directory);
-    WarmupHandle mount = found.mount();
-    WarmupJobStatus job = watch ? WarmupProgress.await(mount, id, json) : found.job();
+    WarmupControlClient mount = found.mount();
+    WarmupJobStatus job = watch ? WarmupProgressDisplay.await(mount, id, json) : found.job();
     failed.write(mount, job);
     if (json) {
-      JsonOutput.print(WarmupReport.json(mount, job));
+      JsonOutput.print(WarmupStatusPrinter.json(mount, job));
     } else if (job.state().isEnd()) {
-      WarmupReport.printResult(mount, job);
+      WarmupStatusPrinter.printResult(mount, job);
     } else {
-      System.out.println(WarmupReport.line(job));
-      System.out.println(WarmupReport.rate(job));
+      System.out.println(WarmupStatusPrinter.line(job));
+      System.out.println(WarmupStatusPrinter.rate(job));
       if (!job.message().isEmpty()) {
         System.out.println(TerminalEscaper.escape(job.message()));
       }
     }
     if (skipped && !json) {
-      WarmupReport.printSkipped(mount, job);
+      WarmupStatusPrinter.printSkipped(mount, job);
     }
-    return job.state().isEnd() ? WarmupReport.exitStatus(job) : 0;
+    return job.state().isEnd() ? WarmupStatusPrinter.exitStatus(job) : 0;
   }
 }

@@ -1,12 +1,12 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.WarmupHandle;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -27,10 +27,11 @@ final class WarmupUnpinCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupHandle mount = new WarmupHandle(MountHandle.containing(directory.toAbsolutePath()));
+    WarmupControlClient mount =
+        new WarmupControlClient(MountControlClient.containing(directory.toAbsolutePath()));
     WarmupJobRequest unpin =
-        WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTarget.DISK);
-    WarmupJobStatus job = WarmupProgress.await(mount, mount.request(unpin).begin(), true);
+        WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTierSelection.DISK);
+    WarmupJobStatus job = WarmupProgressDisplay.await(mount, mount.request(unpin).begin(), true);
     BlockingWarmupJob.requireDone(job);
     System.out.println(ByteSize.text((double) job.bytesDone()) + " unpinned");
     return 0;

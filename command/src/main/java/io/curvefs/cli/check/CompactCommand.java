@@ -1,10 +1,10 @@
 package io.curvefs.cli.check;
 
 import io.curvefs.cli.inspect.InodeWithPaths;
-import io.curvefs.cli.inspect.PathCommand;
+import io.curvefs.cli.inspect.PathArgumentCommand;
 import io.curvefs.cli.inspect.SessionlessFileSystemReader;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
-import io.curvefs.cli.quota.QuotaAdminCommand;
+import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
       "The files may be in use; their data passes through this host. Exits with 1 if a"
           + " required object is missing or corrupt."
     })
-public final class CompactCommand extends PathCommand {
+public final class CompactCommand extends PathArgumentCommand {
   @Parameters(
       index = "1",
       arity = "0..1",
@@ -54,7 +54,7 @@ public final class CompactCommand extends PathCommand {
     if (path == null) {
       detectMount(true);
     }
-    TreeCompaction work;
+    TreeChunkCompactor work;
     Map<Long, InodeWithPaths> failed = new HashMap<>();
     try (AdminClient client = connect();
         ProgressLine bars = new ProgressLine()) {
@@ -66,10 +66,10 @@ public final class CompactCommand extends PathCommand {
           MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
         reader.requireWriteAccess(meta);
         work =
-            new TreeCompaction(
+            new TreeChunkCompactor(
                 reads,
                 store,
-                meta == null ? null : QuotaAdminCommand.namespace(meta),
+                meta == null ? null : AbstractQuotaCommand.namespace(meta),
                 clones,
                 bars::showTask);
         work.run(find(reads, path));
@@ -83,21 +83,21 @@ public final class CompactCommand extends PathCommand {
     } else {
       print(work, failed);
     }
-    return work.chunks(TreeCompaction.ChunkOutcome.FAILED) == 0 ? 0 : 1;
+    return work.chunks(TreeChunkCompactor.ChunkOutcome.FAILED) == 0 ? 0 : 1;
   }
 
-  private JsonObject toJson(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
+  private JsonObject toJson(TreeChunkCompactor work, Map<Long, InodeWithPaths> failed) {
     JsonObject described =
         new JsonObject()
             .with("file_system", fileSystem())
             .with("path", displayPath(path))
             .with("dry_run", dryRun)
             .with("files", work.files());
-    for (TreeCompaction.ChunkOutcome result : TreeCompaction.ChunkOutcome.values()) {
+    for (TreeChunkCompactor.ChunkOutcome result : TreeChunkCompactor.ChunkOutcome.values()) {
       described.put(result.name().toLowerCase(Locale.ROOT) + "_chunks", work.chunks(result));
     }
     List<JsonObject> failures = new ArrayList<>();
-    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+    for (TreeChunkCompactor.ChunkFailure failure : work.failures()) {
       InodeWithPaths file = failed.get(failure.file().value());
       if (file != null) {
         failures.add(
@@ -113,14 +113,14 @@ public final class CompactCommand extends PathCommand {
         .with("failures", failures);
   }
 
-  private void print(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
-    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+  private void print(TreeChunkCompactor work, Map<Long, InodeWithPaths> failed) {
+    for (TreeChunkCompactor.ChunkFailure failure : work.failures()) {
       InodeWithPaths file = failed.get(failure.file().value());
       if (file != null) {
         System.out.printf("%s, at offset %d: %s%n", file, failure.offset(), failure.reason());
       }
     }
-    long rewritten = work.chunks(TreeCompaction.ChunkOutcome.REWRITTEN);
+    long rewritten = work.chunks(TreeChunkCompactor.ChunkOutcome.REWRITTEN);
     if (rewritten == 0) {
       System.out.printf(
           "scanned %d files: nothing %s rewritten%n", work.files(), dryRun ? "would be" : "was");
@@ -139,13 +139,13 @@ public final class CompactCommand extends PathCommand {
           ByteSize.text((double) work.after().bytes()));
     }
     printChunkCount(
-        work.chunks(TreeCompaction.ChunkOutcome.SHARED),
+        work.chunks(TreeChunkCompactor.ChunkOutcome.SHARED),
         "may share objects with clones: --clones rewrites them too");
     printChunkCount(
-        work.chunks(TreeCompaction.ChunkOutcome.CHANGED),
+        work.chunks(TreeChunkCompactor.ChunkOutcome.CHANGED),
         "changed during compaction: run the command again for those");
     printChunkCount(
-        work.chunks(TreeCompaction.ChunkOutcome.FAILED),
+        work.chunks(TreeChunkCompactor.ChunkOutcome.FAILED),
         "cannot be read: 'curvefs fsck " + fileSystem() + " --read' lists all damaged objects");
   }
 

@@ -2,7 +2,7 @@ package io.curvefs.cli.check;
 
 import io.curvefs.cli.inspect.SessionlessFileSystemReader;
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonOutput;
 import java.io.IOException;
 import java.util.List;
@@ -23,7 +23,7 @@ import picocli.CommandLine.Option;
       "The check is read-only and can run while the file system is in use. Exits with"
           + " 1 if it finds a problem."
     })
-public final class FsckCommand extends FileSystemCommand {
+public final class FsckCommand extends FileSystemArgumentCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
@@ -38,7 +38,7 @@ public final class FsckCommand extends FileSystemCommand {
     try (AdminClient client = connect()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
       if (!asked.routing().getFileSystem().hasVolumeStorage()) {
-        return printReport(BucketCheckReport.of(asked, read));
+        return printReport(ObjectIntegrityReport.of(asked, read));
       }
       if (read) {
         throw new IOException(
@@ -52,7 +52,7 @@ public final class FsckCommand extends FileSystemCommand {
     if (json) {
       JsonOutput.print(report.toJson());
     } else {
-      System.out.println(SpaceCheckResult.summary(report.raftGroups()));
+      System.out.println(GroupSpaceCheckResult.summary(report.raftGroups()));
       report.loans().summary().ifPresent(System.out::println);
       problems.forEach(System.out::println);
       System.out.println(
@@ -63,7 +63,7 @@ public final class FsckCommand extends FileSystemCommand {
     return problems.isEmpty() ? 0 : 1;
   }
 
-  private int printReport(BucketCheckReport report) {
+  private int printReport(ObjectIntegrityReport report) {
     if (json) {
       JsonOutput.print(report.toJson());
     } else {

@@ -4,8 +4,8 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.volume.VolumeProvisioner;
-import io.curvefs.cli.volume.VolumeSpaceClient;
-import io.curvefs.cli.volume.VolumeSpaceClient.OwnedBlockGroup;
+import io.curvefs.cli.volume.VolumeUsageClient;
+import io.curvefs.cli.volume.VolumeUsageClient.OwnedBlockGroup;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.SpaceCheck;
 import java.io.IOException;
@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 
 /** The result of checking the space allocation of a file system on volumes. */
 public record FsckReport(
-    String fileSystem, List<SpaceCheckResult> raftGroups, LoanCheckResult loans) {
+    String fileSystem, List<GroupSpaceCheckResult> raftGroups, BlockLoanCheckResult loans) {
   /**
    * Blocks that move between Raft groups during a check appear to have two owners or none, so the
    * check is retried.
@@ -28,7 +28,7 @@ public record FsckReport(
   public static FsckReport of(AdminClient client, String name) throws IOException {
     Routing routing = client.route(name, AdminClient.DEFAULT_TIMEOUT);
     VolumeProvisioner.require(routing.getFileSystem(), "it has no blocks to check");
-    VolumeSpaceClient space = new VolumeSpaceClient(client, routing);
+    VolumeUsageClient space = new VolumeUsageClient(client, routing);
     for (int attempt = 1; ; attempt++) {
       Map<Integer, SpaceCheck> checks = space.check();
       // The order matters: blocks that a Raft group acquired in between must not count as another
@@ -37,8 +37,8 @@ public record FsckReport(
       FsckReport report =
           new FsckReport(
               name,
-              SpaceCheckResult.of(checks, held, space.assigned()),
-              LoanCheckResult.of(checks));
+              GroupSpaceCheckResult.of(checks, held, space.assigned()),
+              BlockLoanCheckResult.of(checks));
       if (attempt == ATTEMPTS_MAX || report.isSettled()) {
         return report;
       }
@@ -66,6 +66,6 @@ public record FsckReport(
         .with("lent_blocks", loans.lent())
         .with("between_raft_groups_blocks", loans.inTransit())
         .with("loan_problems", loans.problems())
-        .with("raft_groups", raftGroups.stream().map(SpaceCheckResult::toJson).toList());
+        .with("raft_groups", raftGroups.stream().map(GroupSpaceCheckResult::toJson).toList());
   }
 }

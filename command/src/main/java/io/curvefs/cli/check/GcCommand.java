@@ -3,16 +3,16 @@ package io.curvefs.cli.check;
 import io.curvefs.cli.inspect.SessionlessFileSystemReader;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.objectstore.JournalClaim;
+import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectStore;
 import java.io.IOException;
 import java.time.Duration;
@@ -37,7 +37,7 @@ import picocli.CommandLine.Option;
           + " Objects needed by mounts, write-back journals, the trash, open files or clones"
           + " are kept. See docs/operating/inspect.md."
     })
-public final class GcCommand extends FileSystemCommand {
+public final class GcCommand extends FileSystemArgumentCommand {
   /** It is common for a mount to lose its session for less than this. */
   private static final Duration AGE_MIN = Duration.ofHours(1);
 
@@ -85,7 +85,9 @@ public final class GcCommand extends FileSystemCommand {
   public Integer call() throws IOException {
     LeakedObjectSweep.SweepOptions options =
         new LeakedObjectSweep.SweepOptions(
-            Duration.ofSeconds(TimeSpan.seconds("--age", age)), delete, Set.copyOf(lostJournals));
+            Duration.ofSeconds(DurationFormat.seconds("--age", age)),
+            delete,
+            Set.copyOf(lostJournals));
     if (delete && !force && options.age().compareTo(AGE_MIN) < 0) {
       throw new IllegalArgumentException(
           ("with --age=%s, a mount that is briefly disconnected from the metaservers could"
@@ -144,8 +146,9 @@ public final class GcCommand extends FileSystemCommand {
   private static Collection<JournalRetention> journals(LeakedObjectSweep sweep, ObjectStore store)
       throws IOException {
     Map<String, JournalRetention> journals = new TreeMap<>();
-    for (Map.Entry<JournalClaim, LeakedObjectSweep.ObjectCount> each : sweep.claimed().entrySet()) {
-      JournalClaim claim = each.getKey();
+    for (Map.Entry<JournalClaimMarker, LeakedObjectSweep.ObjectCount> each :
+        sweep.claimed().entrySet()) {
+      JournalClaimMarker claim = each.getKey();
       journals.merge(
           claim.journal(),
           new JournalRetention(

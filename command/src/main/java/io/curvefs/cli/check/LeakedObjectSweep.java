@@ -5,7 +5,7 @@ import io.curvefs.cli.inspect.ListedObjects;
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
-import io.curvefs.objectstore.JournalClaim;
+import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -17,7 +17,7 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -91,7 +91,7 @@ public final class LeakedObjectSweep {
   private final LeakListener listener;
   private final TaskProgressListener progress;
   private final Map<ObjectDisposition, ObjectCount> counts = new EnumMap<>(ObjectDisposition.class);
-  private final Map<JournalClaim, ObjectCount> claimed = new LinkedHashMap<>();
+  private final Map<JournalClaimMarker, ObjectCount> claimed = new LinkedHashMap<>();
   private long foreign;
   private long deleted;
 
@@ -114,7 +114,7 @@ public final class LeakedObjectSweep {
   }
 
   /** Returns the objects retained for write-back journals, by claim. */
-  public Map<JournalClaim, ObjectCount> claimed() {
+  public Map<JournalClaimMarker, ObjectCount> claimed() {
     return Collections.unmodifiableMap(claimed);
   }
 
@@ -157,12 +157,12 @@ public final class LeakedObjectSweep {
     if (options.delete && !options.lostJournals.isEmpty()) {
       Set<Integer> live = liveSessions();
       store.delete(
-          JournalClaim.all(store, fileSystem.getUuid()).stream()
+          JournalClaimMarker.all(store, fileSystem.getUuid()).stream()
               .filter(
                   claim ->
                       options.lostJournals.contains(claim.journal())
                           && !live.contains(claim.session()))
-              .map(JournalClaim::key)
+              .map(JournalClaimMarker::key)
               .toList());
     }
   }
@@ -193,7 +193,7 @@ public final class LeakedObjectSweep {
   private void requireClaims() throws IOException {
     Set<String> unknown = new TreeSet<>(options.lostJournals);
     if (!unknown.isEmpty()) {
-      JournalClaim.all(store, fileSystem.getUuid())
+      JournalClaimMarker.all(store, fileSystem.getUuid())
           .forEach(claim -> unknown.remove(claim.journal()));
     }
     if (!unknown.isEmpty()) {
@@ -219,14 +219,14 @@ public final class LeakedObjectSweep {
   private void sweep(ListedObjects<ObjectDisposition> run, Instant old) throws IOException {
     // Before scanning the metadata: a session that has ended by now will commit nothing more.
     Set<Integer> live = liveSessions();
-    Map<Integer, JournalClaim> claims = claims();
+    Map<Integer, JournalClaimMarker> claims = claims();
     requireSameFileSystem();
     markReferenced(run);
     claims.putAll(claims());
     for (int at = 0; at < run.size(); at++) {
       if (run.mark(at) == ObjectDisposition.LEAKED || run.mark(at) == ObjectDisposition.YOUNG) {
         int session = (int) (run.slice(at) >>> Integer.SIZE);
-        JournalClaim claim = claims.get(session);
+        JournalClaimMarker claim = claims.get(session);
         if (live.contains(session)) {
           run.mark(at, ObjectDisposition.SESSION);
         } else if (claim != null) {
@@ -253,9 +253,9 @@ public final class LeakedObjectSweep {
     return reads.reader().sessions().stream().map(Session::getId).collect(Collectors.toSet());
   }
 
-  private Map<Integer, JournalClaim> claims() throws IOException {
-    Map<Integer, JournalClaim> bySession = new HashMap<>();
-    for (JournalClaim claim : JournalClaim.all(store, fileSystem.getUuid())) {
+  private Map<Integer, JournalClaimMarker> claims() throws IOException {
+    Map<Integer, JournalClaimMarker> bySession = new HashMap<>();
+    for (JournalClaimMarker claim : JournalClaimMarker.all(store, fileSystem.getUuid())) {
       if (!options.lostJournals.contains(claim.journal())) {
         bySession.put(claim.session(), claim);
       }
@@ -268,7 +268,7 @@ public final class LeakedObjectSweep {
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true),
         page -> {
-          BlockSet garbage = new BlockSet();
+          ReferencedObjectSet garbage = new ReferencedObjectSet();
           page.getSlicesList().forEach(garbage::add);
           mark(run, garbage, ObjectDisposition.QUEUED);
         });
@@ -282,7 +282,7 @@ public final class LeakedObjectSweep {
                 each.getHolder() == ScannedChunk.Holder.NOBODY
                     ? ObjectDisposition.QUEUED
                     : ObjectDisposition.USED;
-            mark(run, BlockSet.of(each.getChunk().getExtentsList()), fate);
+            mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), fate);
           }
           seen[0] += page.getRowsScanned();
           progress.show("reading metadata", seen[0], total);
@@ -290,7 +290,7 @@ public final class LeakedObjectSweep {
   }
 
   private static void mark(
-      ListedObjects<ObjectDisposition> run, BlockSet objects, ObjectDisposition fate) {
+      ListedObjects<ObjectDisposition> run, ReferencedObjectSet objects, ObjectDisposition fate) {
     objects.forEach(
         (slice, block, length) -> {
           int at = run.find(slice, block, length);
@@ -309,7 +309,7 @@ public final class LeakedObjectSweep {
     for (int first = 0; first < leaked.length; first += SLICES_PER_REQUEST) {
       int[] some =
           Arrays.copyOfRange(leaked, first, Math.min(leaked.length, first + SLICES_PER_REQUEST));
-      BlockSet doubtful = new BlockSet();
+      ReferencedObjectSet doubtful = new ReferencedObjectSet();
       for (int at : some) {
         doubtful.add(
             Slice.newBuilder()

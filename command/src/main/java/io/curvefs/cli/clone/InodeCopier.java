@@ -44,7 +44,7 @@ final class InodeCopier {
    *
    * @param isHidden whether the copy is in a directory that other users cannot enter yet
    */
-  void make(Path original, InodeStatus status, Path copy, boolean isHidden) throws IOException {
+  void make(Path original, LstatResult status, Path copy, boolean isHidden) throws IOException {
     if (status.isRegular()) {
       int mode = isHidden ? OWNER_ONLY | (status.permissions() & 0777) : OWNER_ONLY;
       bytes.add(CloneSyscalls.cloneFile(original, copy, mode));
@@ -77,8 +77,8 @@ final class InodeCopier {
    * capabilities. The ACL and mode are set late, because they may revoke the permission to set
    * attributes.
    */
-  void finish(Path original, InodeStatus status, Path copy) throws IOException {
-    InodeStatus made = InodeStatus.of(copy);
+  void finish(Path original, LstatResult status, Path copy) throws IOException {
+    LstatResult made = LstatResult.of(copy);
     int mode = status.permissions();
     if ((made.uid() != status.uid() || made.gid() != status.gid())
         && !CloneSyscalls.setOwner(copy, status.uid(), status.gid())) {

@@ -1,20 +1,20 @@
 package io.curvefs.cli.clone;
 
-import io.curvefs.cli.quota.QuotaAdminCommand;
+import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileErrorMessages;
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Routing;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
@@ -78,7 +78,7 @@ public final class PerFileClone {
                     new IOException(
                         FileNameCodec.of(source)
                             + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
-    MountSpec spec = MountSpec.parse(entry.source());
+    MountSourceAddress spec = MountSourceAddress.parse(entry.source());
     try (AdminClient client = new AdminClient(spec.servers())) {
       Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT_TIMEOUT);
       if (routing.getFileSystem().hasVolumeStorage()) {
@@ -88,9 +88,9 @@ public final class PerFileClone {
                 + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
       }
       if (!routing.getOneHost()) {
-        throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
+        throw new IOException("cloning is unavailable because " + AbstractQuotaCommand.UPGRADE);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // Users of the mount need no token: skip this check, and let the mount share what it can.
       if (!RpcErrors.isAuthFailure(e) && e.errorCode() != ErrorCode.NOT_GRANTED) {
         throw e;
@@ -100,9 +100,9 @@ public final class PerFileClone {
     Map<String, Double> statistics;
     long staged;
     try {
-      MountHandle mount = MountHandle.containing(original);
+      MountControlClient mount = MountControlClient.containing(original);
       statistics = mount.statistics();
-      staged = mount.backlog().map(MountHandle.BacklogStatus::files).orElse(0L);
+      staged = mount.backlog().map(MountControlClient.BacklogStatus::files).orElse(0L);
     } catch (IOException e) {
       System.err.println(
           "curvefs: cannot query the mount's root from here: if the mount runs an older"
@@ -164,7 +164,7 @@ public final class PerFileClone {
   }
 
   private static String describeFailure(IOException failure) {
-    return String.valueOf(FileErrorMessages.withReason(failure).getMessage());
+    return String.valueOf(NioExceptionMessages.withReason(failure).getMessage());
   }
 
   /** Counts the entries in the tree, as the total for the progress bar. */

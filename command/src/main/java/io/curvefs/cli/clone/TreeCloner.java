@@ -73,7 +73,7 @@ public final class TreeCloner {
   /** A directory whose entries are still being copied. */
   private final class PendingDirectory {
     final Path original;
-    final InodeStatus status;
+    final LstatResult status;
     final Path copy;
     final @Nullable PendingDirectory parent;
 
@@ -81,7 +81,7 @@ public final class TreeCloner {
     final AtomicInteger unfinished = new AtomicInteger(1);
 
     PendingDirectory(
-        Path original, InodeStatus status, Path copy, @Nullable PendingDirectory parent) {
+        Path original, LstatResult status, Path copy, @Nullable PendingDirectory parent) {
       this.original = original;
       this.status = status;
       this.copy = copy;
@@ -116,7 +116,7 @@ public final class TreeCloner {
    * @param copy must not exist; a partial copy remains after a failure
    */
   public CloneCounts run(Path original, Path copy) throws IOException {
-    InodeStatus status = InodeStatus.of(original);
+    LstatResult status = LstatResult.of(original);
     if (!status.isDirectory()) {
       copies.make(original, status, copy, false);
       copies.removeInheritedAcls(copy);
@@ -127,7 +127,7 @@ public final class TreeCloner {
     copies.makeDirectory(copy);
     copies.removeInheritedAcls(copy);
     try {
-      fill(new PendingDirectory(original, status, copy, null), InodeStatus.of(copy));
+      fill(new PendingDirectory(original, status, copy, null), LstatResult.of(copy));
     } finally {
       awaitWorkers();
     }
@@ -141,7 +141,7 @@ public final class TreeCloner {
     return copies.counts();
   }
 
-  private void fill(PendingDirectory directory, InodeStatus top) {
+  private void fill(PendingDirectory directory, LstatResult top) {
     attempt(
         () -> {
           try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory.original)) {
@@ -159,9 +159,9 @@ public final class TreeCloner {
     directory.entryFinished();
   }
 
-  private void begin(PendingDirectory directory, Path original, InodeStatus top)
+  private void begin(PendingDirectory directory, Path original, LstatResult top)
       throws IOException {
-    InodeStatus status = InodeStatus.of(original);
+    LstatResult status = LstatResult.of(original);
     Path copy = directory.copy.resolve(original.getFileName());
     if (status.device() != top.device()) {
       skipped.add(
@@ -184,7 +184,7 @@ public final class TreeCloner {
     }
   }
 
-  private void makeOrLink(Path original, InodeStatus status, Path copy) throws IOException {
+  private void makeOrLink(Path original, LstatResult status, Path copy) throws IOException {
     CompletableFuture<@Nullable Path> made = new CompletableFuture<>();
     CompletableFuture<@Nullable Path> earlier =
         status.links() < 2 ? null : linked.putIfAbsent(status.inode(), made);

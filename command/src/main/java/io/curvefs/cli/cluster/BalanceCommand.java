@@ -1,9 +1,9 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.cli.terminal.TextTable;
@@ -68,7 +68,7 @@ public final class BalanceCommand {
     return send(client, BalanceRequest.newBuilder().setKind(kind));
   }
 
-  private static BalanceReply send(AdminCommand command, Kind kind) throws IOException {
+  private static BalanceReply send(MetaServerRequestCommand command, Kind kind) throws IOException {
     try (AdminClient client = command.connect()) {
       return send(client, kind);
     }
@@ -165,7 +165,7 @@ public final class BalanceCommand {
   }
 
   /** Base class of read-only subcommands that print tables or JSON. */
-  abstract static class BalanceViewCommand extends AdminCommand {
+  abstract static class BalanceViewCommand extends MetaServerRequestCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -312,7 +312,7 @@ public final class BalanceCommand {
         "Start all steps of 'plan' now, even if balancing is paused.",
         "With --wait, exits with 1 if a step failed."
       })
-  static final class BalanceRunCommand extends AdminCommand {
+  static final class BalanceRunCommand extends MetaServerRequestCommand {
     private static final long POLL_MILLIS = 200;
 
     /** Far longer than a step takes. */
@@ -407,7 +407,7 @@ public final class BalanceCommand {
   }
 
   @Command(name = "pause", description = "Stop automatic balancing until 'resume'.")
-  static final class BalancePauseCommand extends AdminCommand {
+  static final class BalancePauseCommand extends MetaServerRequestCommand {
     @Override
     public Integer call() throws IOException {
       send(this, Kind.PAUSE);
@@ -417,7 +417,7 @@ public final class BalanceCommand {
   }
 
   @Command(name = "resume", description = "Resume automatic balancing.")
-  static final class BalanceResumeCommand extends AdminCommand {
+  static final class BalanceResumeCommand extends MetaServerRequestCommand {
     @Override
     public Integer call() throws IOException {
       System.out.println("resumed; " + summary(send(this, Kind.RESUME)));
@@ -431,7 +431,7 @@ public final class BalanceCommand {
         "Transfer the leadership of a group to a server. 'status' lists groups and servers.",
         "Automatic balancing may move it again; use 'pause' to prevent that."
       })
-  static final class BalanceLeadCommand extends AdminCommand {
+  static final class BalanceLeadCommand extends MetaServerRequestCommand {
     @Parameters(
         index = "0",
         paramLabel = "GROUP",

@@ -1,10 +1,10 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BalanceLimits;
@@ -22,7 +22,7 @@ import picocli.CommandLine.Option;
       "Without options, prints the current settings. Changes take effect immediately;"
           + " other settings keep their values."
     })
-final class BalanceConfigCommand extends AdminCommand {
+final class BalanceConfigCommand extends MetaServerRequestCommand {
   private static final String NO_LIMIT = "none";
 
   @Option(
@@ -90,7 +90,7 @@ final class BalanceConfigCommand extends AdminCommand {
   private BalanceLimits requestedLimits() {
     BalanceLimits.Builder wanted = BalanceLimits.newBuilder();
     if (lostAfter != null) {
-      wanted.setLostAfterSeconds(TimeSpan.seconds("--lost-after", lostAfter));
+      wanted.setLostAfterSeconds(DurationFormat.seconds("--lost-after", lostAfter));
     }
     if (replicas != null) {
       wanted.setReplicas(replicas);
@@ -119,7 +119,7 @@ final class BalanceConfigCommand extends AdminCommand {
     return new TextTable("LIMIT", "VALUE", "MEANING")
         .row(
             "lost-after",
-            TimeSpan.text(limits.getLostAfterSeconds()),
+            DurationFormat.text(limits.getLostAfterSeconds()),
             "a server that is unresponsive this long is replaced")
         .row("replicas", limits.getReplicas(), "replicas per Raft group")
         .row("disk-max", limits.getDiskPercentMax() + "%", "maximum disk usage of a server")

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.MoveReplicaRequest;
 import io.curvefs.proto.ReplicaMove;
@@ -20,7 +20,7 @@ import picocli.CommandLine.Parameters;
           + " fails, the replica stays where it is.",
       "With --wait, exits with 1 if the move failed."
     })
-final class BalanceMoveCommand extends AdminCommand {
+final class BalanceMoveCommand extends MetaServerRequestCommand {
   private static final long POLL_MILLIS = 200;
 
   /**

@@ -1,10 +1,10 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.Client;
@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
           + " is fenced after 20 s), how many cluster changes it has not received, and how"
           + " much of its write-back journal is not uploaded."
     })
-public final class ClientsCommand extends AdminCommand {
+public final class ClientsCommand extends MetaServerRequestCommand {
   @Parameters(
       index = "0",
       arity = "0..1",
@@ -128,7 +128,7 @@ public final class ClientsCommand extends AdminCommand {
           session.getPid(),
           known.getOrDefault("version", "earlier"),
           known.getOrDefault("token_id", "-"),
-          TimeSpan.approximate(Duration.ofMillis(client.getSilentMillis())),
+          DurationFormat.approximate(Duration.ofMillis(client.getSilentMillis())),
           known.getOrDefault("changes_behind", "-"),
           known.containsKey("staged_bytes")
               ? ByteSize.text((double) client.getStagedBytes())

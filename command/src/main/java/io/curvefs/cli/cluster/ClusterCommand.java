@@ -1,8 +1,8 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import java.time.Instant;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -25,13 +25,13 @@ import picocli.CommandLine.Option;
       ClusterRemoveCommand.class,
       ClusterReplaceCommand.class
     })
-public final class ClusterCommand extends AdminCommand {
+public final class ClusterCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() {
-    ClusterStatusView view;
+    ReportedClusterStatus view;
     try (AdminClient client = connect()) {
       view = ClusterStatusCollector.collect(client, metaservers());
     }

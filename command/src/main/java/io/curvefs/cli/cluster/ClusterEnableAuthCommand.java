@@ -1,9 +1,9 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.Closure;
@@ -50,7 +50,7 @@ import picocli.CommandLine.Option;
           + " system and stores it on its host; the current user gets an admin token. If"
           + " interrupted, run the command again."
     })
-public final class ClusterEnableAuthCommand extends AdminCommand {
+public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   /** A mount that has not sent a heartbeat within this time has been fenced. */
   private static final Duration MOUNTS_TIMEOUT = Duration.ofSeconds(40);
 
@@ -129,7 +129,7 @@ public final class ClusterEnableAuthCommand extends AdminCommand {
       HostPort address = LeaderClient.address(server);
       try {
         open.put(address, sendKeyRequest(anonymous, address, KeyRequest.newBuilder()));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.NO_TOKEN) {
           throw new IOException(
               "all metaservers must be up; start server %s or remove it: %s"
@@ -150,7 +150,7 @@ public final class ClusterEnableAuthCommand extends AdminCommand {
             anonymous,
             server,
             KeyRequest.newBuilder().setPut(KeptKey.newBuilder().setKey(key).setClosure(closure)));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new IOException(
             "the cluster is working, but authentication is not enabled yet; run this command"
                 + " again: "

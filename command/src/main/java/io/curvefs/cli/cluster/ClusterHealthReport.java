@@ -1,9 +1,9 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
-import io.curvefs.cli.cluster.ClusterStatusView.ServerHealthState;
+import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
+import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.TimeFormat;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaMove;
@@ -67,7 +67,7 @@ final class ClusterHealthReport {
     }
   }
 
-  private final ClusterStatusView view;
+  private final ReportedClusterStatus view;
 
   /** Problems, most urgent first. */
   private final List<String> problems = new ArrayList<>();
@@ -82,7 +82,7 @@ final class ClusterHealthReport {
    *
    * @param now the current time, for computing elapsed times
    */
-  ClusterHealthReport(ClusterStatusView view, Instant now) {
+  ClusterHealthReport(ReportedClusterStatus view, Instant now) {
     this.view = view;
     if (view.problem() != null) {
       checkCoordinatorDown(view.problem());
@@ -346,7 +346,7 @@ final class ClusterHealthReport {
       Duration paused = Duration.between(TimeFormat.instant(view.balance().getPaused()), now);
       notes.add(
           "balancing was paused "
-              + TimeSpan.approximate(paused.isNegative() ? Duration.ZERO : paused)
+              + DurationFormat.approximate(paused.isNegative() ? Duration.ZERO : paused)
               + " ago: 'curvefs balance resume' restarts it");
     }
   }

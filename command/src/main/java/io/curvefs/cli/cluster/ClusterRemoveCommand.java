@@ -1,7 +1,7 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -16,7 +16,7 @@ import picocli.CommandLine.Parameters;
           + " never reused.",
       "If this command is interrupted, the cluster continues the removal."
     })
-final class ClusterRemoveCommand extends AdminCommand {
+final class ClusterRemoveCommand extends MetaServerRequestCommand {
   @Parameters(index = "0", paramLabel = "ID", description = "Metaserver ID; see 'curvefs cluster'.")
   private int id;
 
@@ -28,7 +28,7 @@ final class ClusterRemoveCommand extends AdminCommand {
   @Override
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect()) {
-      ServerDrain server = new ServerDrain(client, id);
+      DrainProgressWatcher server = new DrainProgressWatcher(client, id);
       if (cancel) {
         server.cancel();
         System.out.println("metaserver " + id + " stays in the cluster");

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -14,14 +14,14 @@ import picocli.CommandLine.Parameters;
           + " This skips the time that the cluster would wait for it. Its ID is never reused.",
       "In a cluster of three, first start another metaserver with --join."
     })
-final class ClusterReplaceCommand extends AdminCommand {
+final class ClusterReplaceCommand extends MetaServerRequestCommand {
   @Parameters(index = "0", paramLabel = "ID", description = "Metaserver ID; see 'curvefs cluster'.")
   private int id;
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect()) {
-      new ServerDrain(client, id).drain(true);
+      new DrainProgressWatcher(client, id).drain(true);
     }
     System.out.println("the replicas of metaserver " + id + " were rebuilt on other servers");
     return 0;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
-import io.curvefs.cli.cluster.ClusterStatusView.PeerConnectivity;
+import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
+import io.curvefs.cli.cluster.ReportedClusterStatus.PeerConnectivity;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.RaftStatsClient;
 import io.curvefs.proto.BalanceReply;
@@ -49,7 +49,7 @@ final class ClusterStatusCollector {
    * @param given addresses of some of the metaservers
    * @throws IllegalArgumentException if the token is missing or rejected
    */
-  static ClusterStatusView collect(AdminClient client, List<HostPort> given) {
+  static ReportedClusterStatus collect(AdminClient client, List<HostPort> given) {
     Routing routing;
     try {
       routing = client.route("", RPC_TIMEOUT);
@@ -57,7 +57,7 @@ final class ClusterStatusCollector {
       if (RpcErrors.isAuthFailure(e)) {
         throw new IllegalArgumentException(e.getMessage(), e);
       }
-      return new ClusterStatusView(
+      return new ReportedClusterStatus(
           servers(client, discoverServers(client, given), Routing.getDefaultInstance(), Map.of()),
           Routing.getDefaultInstance(),
           BalanceReply.getDefaultInstance(),
@@ -68,7 +68,7 @@ final class ClusterStatusCollector {
         balance.getServersList().stream()
             .collect(Collectors.toMap(ServerBalance::getServer, server -> server));
     boolean isNew = routing.getServersCount() == 0; // the servers have not registered yet
-    return new ClusterStatusView(
+    return new ReportedClusterStatus(
         servers(
             client,
             isNew ? discoverServers(client, given) : ids(routing.getServersList()),

@@ -1,9 +1,9 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
-import io.curvefs.cli.cluster.ClusterStatusView.ServerHealthState;
+import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
+import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.ServerBalance;
@@ -59,7 +59,7 @@ final class ClusterStatusFormatter {
             ? " "
             : ", up ")
         + (server.isDowntimeLowerBound() ? "over " : "")
-        + TimeSpan.approximate(since);
+        + DurationFormat.approximate(since);
   }
 
   /** Returns the objects for {@code JsonOutput} to print. */

@@ -1,10 +1,10 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeSpan;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
@@ -67,7 +67,7 @@ final class TokenCommand {
             + " option token_file, or in $CURVEFS_TOKEN.",
         "Without --fs and --read-only, it is an admin token."
       })
-  static final class CreateToken extends AdminCommand {
+  static final class CreateToken extends MetaServerRequestCommand {
     @Option(
         names = "--fs",
         paramLabel = "NAME",
@@ -105,7 +105,8 @@ final class TokenCommand {
         grant.setFileSystemName(fileSystem);
       }
       if (expires != null) {
-        grant.setExpires(Instant.now().getEpochSecond() + TimeSpan.seconds("--expires", expires));
+        grant.setExpires(
+            Instant.now().getEpochSecond() + DurationFormat.seconds("--expires", expires));
       }
       try (AdminClient client = connect()) {
         AccessToken token = create(client, grant, note);
@@ -120,7 +121,7 @@ final class TokenCommand {
   }
 
   @Command(name = "list", description = "List the tokens, without their secrets.")
-  static final class ListTokens extends AdminCommand {
+  static final class ListTokens extends MetaServerRequestCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -179,7 +180,7 @@ final class TokenCommand {
         "Revoke a token. Takes effect within two seconds, including for running mounts.",
         "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
       })
-  static final class RevokeToken extends AdminCommand {
+  static final class RevokeToken extends MetaServerRequestCommand {
     @Parameters(
         index = "0",
         paramLabel = "ID",

@@ -5,7 +5,7 @@ import io.curvefs.cli.copy.CopySource.Segment;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.CopyRules;
 import io.curvefs.client.tree.CopyStreamWriter;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -130,7 +130,7 @@ final class CopyChecker {
           return;
         }
       }
-    } catch (StatusException | CopySource.UnreadableFileException e) {
+    } catch (ErrorCodeException | CopySource.UnreadableFileException e) {
       difference = String.valueOf(e.getMessage());
     }
     add(name, 0, CompletableFuture.completedFuture(difference));
@@ -142,7 +142,7 @@ final class CopyChecker {
     pending.add(new Pending(name, heldBytes, difference));
   }
 
-  private Path resolve(ByteString path) throws StatusException {
+  private Path resolve(ByteString path) throws ErrorCodeException {
     Path resolved = destination;
     for (ByteString name : CopyRules.names(path)) {
       resolved = resolved.resolve(FileNameCodec.path(FileNameCodec.of(name.toByteArray())));

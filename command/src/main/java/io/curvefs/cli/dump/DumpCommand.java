@@ -1,11 +1,11 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.cli.backup.AtomicFileReplacement;
-import io.curvefs.cli.backup.ClusterSnapshot;
+import io.curvefs.cli.backup.MetadataSnapshot;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -14,8 +14,8 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
-import io.curvefs.metaserver.coordinator.DetachedBucketName;
-import io.curvefs.metaserver.store.StoreFailedException;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -40,7 +40,7 @@ import picocli.CommandLine.Parameters;
       "It contains no bucket credentials and no file data, which stays in the bucket."
           + " 'curvefs load' reads it. See docs/operating/dump.md."
     })
-public final class DumpCommand extends FileSystemCommand {
+public final class DumpCommand extends FileSystemArgumentCommand {
   static final String STANDARD_STREAM = "-";
 
   /**
@@ -105,15 +105,14 @@ public final class DumpCommand extends FileSystemCommand {
       cleanup.add(() -> DirectoryTrees.remove(scratch));
       FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
       requireComplete(fileSystem);
-      try (FileSystemSnapshotStore rows =
-          new FileSystemSnapshotStore(fileSystem.getId(), scratch)) {
-        if (release && DetachedBucketName.of(fileSystem) == null) {
+      try (DumpSnapshotRowStore rows = new DumpSnapshotRowStore(fileSystem.getId(), scratch)) {
+        if (release && UnownedBucketMarker.of(fileSystem) == null) {
           new ObjectOwnershipClient(client, name).release(fileSystem);
           InterruptibleRunner.sleepUntil(System.nanoTime() + RELEASE_PROPAGATION_DELAY.toNanos());
         }
         return dump(client, rows, out);
       }
-    } catch (StoreFailedException e) {
+    } catch (RowStoreFailedException e) {
       throw new IOException(
           ("cannot store temporary metadata in %s: free up space there, or set"
                   + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
@@ -123,20 +122,20 @@ public final class DumpCommand extends FileSystemCommand {
   }
 
   private void requireComplete(FileSystem fileSystem) throws IOException {
-    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
     if (fileSystem.getState() != FileSystem.State.ACTIVE) {
       throw new IOException("file system '" + name + "' is being created or deleted");
     }
-    if (parked != null && parked.reason() == DetachedBucketName.Reason.LOADING) {
+    if (parked != null && parked.reason() == UnownedBucketMarker.Reason.LOADING) {
       throw new IOException(parked.explain(name));
     }
   }
 
-  private DumpSummary dump(AdminClient client, FileSystemSnapshotStore rows, OutputStream out)
+  private DumpSummary dump(AdminClient client, DumpSnapshotRowStore rows, OutputStream out)
       throws IOException {
     BackupHeader snapshotHeader;
     Duration held;
-    try (ClusterSnapshot cut = ClusterSnapshot.take(client);
+    try (MetadataSnapshot cut = MetadataSnapshot.take(client);
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
       snapshotHeader = cut.header();
       held = cut.writePause();
@@ -156,14 +155,14 @@ public final class DumpCommand extends FileSystemCommand {
     return new DumpSummary(header, writer.end(), rows.trashedInodes(), held);
   }
 
-  private DumpHeader header(BackupHeader snapshotHeader, FileSystemSnapshotStore rows)
+  private DumpHeader header(BackupHeader snapshotHeader, DumpSnapshotRowStore rows)
       throws IOException {
     FileSystem fileSystem = rows.fileSystem();
     if (fileSystem == null) {
       throw new IOException("file system '" + name + "' was deleted during the dump");
     }
     requireComplete(fileSystem);
-    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     return new DumpHeader(
         name,

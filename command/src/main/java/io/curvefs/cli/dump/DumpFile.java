@@ -12,7 +12,7 @@ public final class DumpFile {
   private final Path file;
   private final DumpHeader header;
   private final DumpTotals totals;
-  private final DumpedObjects objects;
+  private final DumpObjectReferences objects;
 
   /** Receives each entry of a dump. */
   @FunctionalInterface
@@ -20,7 +20,7 @@ public final class DumpFile {
     void accept(DumpEntry entry) throws IOException;
   }
 
-  private DumpFile(String source, Path file, DumpReader read, DumpedObjects objects) {
+  private DumpFile(String source, Path file, DumpReader read, DumpObjectReferences objects) {
     this.source = source;
     this.file = file;
     this.header = read.header();
@@ -36,7 +36,7 @@ public final class DumpFile {
    * @throws IOException as for {@link DumpReader}
    */
   public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
-    DumpedObjects.ObjectCollector objects = new DumpedObjects.ObjectCollector();
+    DumpObjectReferences.ObjectCollector objects = new DumpObjectReferences.ObjectCollector();
     DumpReader read = read(source, file, objects::add, progress);
     return new DumpFile(source, file, read, objects.end(read.header().nextSession()));
   }
@@ -73,7 +73,7 @@ public final class DumpFile {
     return totals;
   }
 
-  public DumpedObjects objects() {
+  public DumpObjectReferences objects() {
     return objects;
   }
 }

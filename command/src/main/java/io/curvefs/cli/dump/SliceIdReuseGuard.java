@@ -34,7 +34,7 @@ final class SliceIdReuseGuard {
    * @param fileSystem must be newly created, so that its creation time is the metaservers' current
    *     time
    */
-  static void require(AdminClient client, FileSystem fileSystem, DumpedObjects objects)
+  static void require(AdminClient client, FileSystem fileSystem, DumpObjectReferences objects)
       throws IOException {
     WallClock created = fileSystem::getCreated;
     int lateSeconds = objects.leaderSecondsMax() + SKEW_SECONDS - created.idSeconds();
@@ -59,7 +59,7 @@ final class SliceIdReuseGuard {
         OpenSessionRequest.newBuilder()
             .setFileSystem(fileSystem.getName())
             .setUuid(fileSystem.getUuid())
-            .setSession(Session.newBuilder().setMountPoint(LoadCommand.SESSION));
+            .setSession(Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION));
     int id =
         client
             .callCoordinator(

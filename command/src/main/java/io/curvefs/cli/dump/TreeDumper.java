@@ -10,7 +10,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -123,7 +123,7 @@ final class TreeDumper {
         }
         long bytesLeft = inode.getLength() - (long) row.index() * ChunkLayout.CHUNK_BYTES;
         int end = (int) Math.max(0, Math.min(ChunkLayout.CHUNK_BYTES, bytesLeft));
-        for (Extent extent : ExtentOverlay.of(row.chunk().getExtentsList()).extentsIn(0, end)) {
+        for (Extent extent : VisibleExtents.of(row.chunk().getExtentsList()).extentsIn(0, end)) {
           pieces.add(new DumpEntry.ChunkExtent(row.index(), extent));
           if (pieces.size() == DumpEntry.ExtentsEntry.PIECES_MAX) {
             writer.add(new DumpEntry.ExtentsEntry(path, pieces));

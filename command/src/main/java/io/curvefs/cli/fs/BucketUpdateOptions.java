@@ -26,7 +26,7 @@ final class BucketUpdateOptions {
   private @Nullable String bucket;
 
   @ArgGroup(exclusive = false)
-  private @Nullable BucketAddressing addressing;
+  private @Nullable BucketAddressingOption addressing;
 
   @ArgGroup(exclusive = false)
   private @Nullable BucketCredentialOptions keys;

@@ -2,9 +2,9 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileSystemCommand;
-import io.curvefs.cli.support.TimeSpan;
-import io.curvefs.cli.volume.VolumeCreateOptions;
+import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
@@ -29,7 +29,7 @@ import picocli.CommandLine.Option;
           + " each process uses its own AWS credential chain (environment, profile, role).",
       "Volumes are block devices that every host can open; a header is written to each."
     })
-final class FsCreateCommand extends FileSystemCommand {
+final class FsCreateCommand extends FileSystemArgumentCommand {
   @Option(
       names = "--bucket",
       paramLabel = "BUCKET",
@@ -50,7 +50,7 @@ final class FsCreateCommand extends FileSystemCommand {
       description = "S3 region. Default: ${DEFAULT-VALUE}")
   private String region;
 
-  @Mixin private BucketAddressing addressing;
+  @Mixin private BucketAddressingOption addressing;
 
   @Mixin private BucketCredentialOptions keys;
 
@@ -64,14 +64,14 @@ final class FsCreateCommand extends FileSystemCommand {
   @Option(
       names = "--trash",
       paramLabel = "TIME",
-      defaultValue = TimeSpan.OFF,
+      defaultValue = DurationFormat.OFF,
       description =
           "How long deleted files stay in the trash, such as 7d or 12h; see 'curvefs"
               + " trash'. Default: off")
   private String trash;
 
   @ArgGroup(exclusive = false)
-  private @Nullable VolumeCreateOptions onVolumes;
+  private @Nullable VolumeFsCreateOptions onVolumes;
 
   @Override
   public Integer call() throws IOException {
@@ -83,7 +83,7 @@ final class FsCreateCommand extends FileSystemCommand {
         CreateFsRequest.newBuilder()
             .setName(name)
             .setCacheCluster(cacheCluster)
-            .setTrashSeconds(TimeSpan.secondsOrOff("--trash", trash));
+            .setTrashSeconds(DurationFormat.secondsOrOff("--trash", trash));
     try (AdminClient client = connect()) {
       if (onVolumes != null) {
         System.out.println(VolumeProvisioner.create(client, request, onVolumes));

@@ -2,10 +2,10 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.metaserver.coordinator.DetachedBucketName;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DeleteFsRequest;
@@ -28,7 +28,7 @@ import picocli.CommandLine.Option;
           + " unfinished load, are kept.",
       "Its volumes are discarded and their headers wiped, so the devices can be reused."
     })
-final class FsDeleteCommand extends FileSystemCommand {
+final class FsDeleteCommand extends FileSystemArgumentCommand {
   @Option(names = "--yes", description = "Do not ask for confirmation.")
   private boolean yes;
 
@@ -45,7 +45,7 @@ final class FsDeleteCommand extends FileSystemCommand {
     }
     try (AdminClient client = connect()) {
       FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
-      DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+      UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
       if (parked != null || keepObjects) {
         deleteWithoutObjects(client, fileSystem, parked);
         return 0;
@@ -74,10 +74,10 @@ final class FsDeleteCommand extends FileSystemCommand {
   }
 
   private void deleteWithoutObjects(
-      AdminClient client, FileSystem fileSystem, @Nullable DetachedBucketName parked)
+      AdminClient client, FileSystem fileSystem, @Nullable UnownedBucketMarker parked)
       throws IOException {
     ObjectOwnershipClient ownership = new ObjectOwnershipClient(client, name);
-    DetachedBucketName left = parked == null ? ownership.release(fileSystem) : parked;
+    UnownedBucketMarker left = parked == null ? ownership.release(fileSystem) : parked;
     ownership.delete(left);
     System.out.printf(
         "'%s' is being deleted; its objects stay in bucket %s, below %s%n",

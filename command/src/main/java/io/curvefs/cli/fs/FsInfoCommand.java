@@ -2,7 +2,7 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -22,7 +22,7 @@ import picocli.CommandLine.Option;
 
 /** Shows one file system, its trash and its mounts. */
 @Command(name = "info", description = "Show a file system's settings and mounts.")
-final class FsInfoCommand extends FileSystemCommand {
+final class FsInfoCommand extends FileSystemArgumentCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 

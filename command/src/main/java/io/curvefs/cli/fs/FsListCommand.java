@@ -1,9 +1,9 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminCommand;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.mount.KnownClusters;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
@@ -14,7 +14,7 @@ import picocli.CommandLine.Option;
 
 /** Lists the file systems of a cluster. */
 @Command(name = "list", description = "List file systems.")
-final class FsListCommand extends AdminCommand {
+final class FsListCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 

@@ -2,9 +2,9 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.SetBucketKeysRequest;
@@ -18,7 +18,7 @@ import picocli.CommandLine.Option;
 
 /** Changes one setting of a file system. */
 @Command(name = "set", description = "Change a file system's settings while it is in use.")
-final class FsSetCommand extends FileSystemCommand {
+final class FsSetCommand extends FileSystemArgumentCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
   private SettingOptions setting = new SettingOptions();
 
@@ -105,7 +105,7 @@ final class FsSetCommand extends FileSystemCommand {
   }
 
   private void setTrash(String trash) throws IOException {
-    int seconds = TimeSpan.secondsOrOff("--trash", trash);
+    int seconds = DurationFormat.secondsOrOff("--trash", trash);
     SetTrashRequest.Builder request =
         SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
     callCoordinatorOnce(
@@ -115,6 +115,6 @@ final class FsSetCommand extends FileSystemCommand {
             ? "the trash of '"
                 + name
                 + "' is off: deletions are permanent, and the trash is being emptied"
-            : "'" + name + "' keeps deleted files for " + TimeSpan.text(seconds));
+            : "'" + name + "' keeps deleted files for " + DurationFormat.text(seconds));
   }
 }

@@ -4,8 +4,8 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.metaserver.coordinator.DetachedBucketName;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.DeleteFsRequest;
@@ -35,16 +35,16 @@ public final class ObjectOwnershipClient {
   }
 
   /** Releases ownership of the objects. Rejected while the file system is mounted. */
-  public DetachedBucketName release(FileSystem fileSystem) throws IOException {
+  public UnownedBucketMarker release(FileSystem fileSystem) throws IOException {
     if (fileSystem.hasVolumeStorage()) {
       throw new IOException(
           ("file system '%s' is on volumes and has no objects: migrate it with 'curvefs"
                   + " backup' and 'curvefs restore'")
               .formatted(name));
     }
-    DetachedBucketName parked =
-        DetachedBucketName.withNewToken(
-            DetachedBucketName.Reason.RELEASED, fileSystem.getObjectStore().getBucket());
+    UnownedBucketMarker parked =
+        UnownedBucketMarker.withNewToken(
+            UnownedBucketMarker.Reason.RELEASED, fileSystem.getObjectStore().getBucket());
     sendDetach(
         CoordinateRequest.newBuilder()
             .setSetBucket(
@@ -56,20 +56,20 @@ public final class ObjectOwnershipClient {
   /**
    * Creates an empty file system for objects that are already in the bucket, without owning them.
    */
-  public DetachedBucketName create(CreateFsRequest.Builder request) throws IOException {
-    DetachedBucketName parked =
-        DetachedBucketName.withNewToken(
-            DetachedBucketName.Reason.LOADING, request.getObjectStore().getBucket());
+  public UnownedBucketMarker create(CreateFsRequest.Builder request) throws IOException {
+    UnownedBucketMarker parked =
+        UnownedBucketMarker.withNewToken(
+            UnownedBucketMarker.Reason.LOADING, request.getObjectStore().getBucket());
     request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
     sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
     return parked;
   }
 
-  private void sendDetach(CoordinateRequest.Builder request, DetachedBucketName parked)
+  private void sendDetach(CoordinateRequest.Builder request, UnownedBucketMarker parked)
       throws IOException {
     try {
       client.callCoordinator(request, CommandTimeouts.LONG);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BAD_OBJECT_STORE
           && String.valueOf(e.getMessage()).contains(parked.text())) {
         throw tooOld(e);
@@ -88,7 +88,7 @@ public final class ObjectOwnershipClient {
    * longer reference.
    */
   public void takeOwnership(
-      DetachedBucketName parked, FileSystem fileSystem, ObjectStoreConfig store)
+      UnownedBucketMarker parked, FileSystem fileSystem, ObjectStoreConfig store)
       throws IOException {
     SetBucketRequest.Builder request =
         SetBucketRequest.newBuilder()
@@ -102,10 +102,10 @@ public final class ObjectOwnershipClient {
     try {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request), CommandTimeouts.LONG);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       FileSystemStatus now =
           e.errorCode() == ErrorCode.WRONG_STATE ? find(fileSystem.getId()) : null;
-      if (now == null || DetachedBucketName.of(now.getFileSystem()) != null) {
+      if (now == null || UnownedBucketMarker.of(now.getFileSystem()) != null) {
         throw e;
       }
       // The request had succeeded, and was retried because the response was lost.
@@ -116,7 +116,7 @@ public final class ObjectOwnershipClient {
    * Deletes the file system only if it is still detached with this marker, so its objects are never
    * deleted.
    */
-  void delete(DetachedBucketName parked) throws IOException {
+  void delete(UnownedBucketMarker parked) throws IOException {
     client.callCoordinator(
         CoordinateRequest.newBuilder()
             .setDeleteFs(DeleteFsRequest.newBuilder().setName(parked.address(name))),
@@ -127,7 +127,7 @@ public final class ObjectOwnershipClient {
    * Like {@link #delete}, but first waits for all sessions to end, and returns once the file system
    * is gone.
    */
-  public void discard(DetachedBucketName parked, FileSystem fileSystem) throws IOException {
+  public void discard(UnownedBucketMarker parked, FileSystem fileSystem) throws IOException {
     long begun = System.nanoTime();
     for (FileSystemStatus left = find(fileSystem.getId());
         left != null;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -92,7 +92,7 @@ public final class BucketBatchLister {
     while (hasNext() && run.size() < objectsMax) {
       for (ObjectListPage.ListedObject item : nextPage()) {
         lastKey = item.key();
-        Optional<BlockKey> block = block(fsUuid, item.key());
+        Optional<DataObjectKey> block = block(fsUuid, item.key());
         if (block.isPresent()) {
           run.add(block.get(), item.bytes(), first.apply(item));
         } else {
@@ -106,7 +106,7 @@ public final class BucketBatchLister {
   }
 
   /** Parses a key; empty if this file system could not have written it. */
-  static Optional<BlockKey> block(String fsUuid, String key) {
+  static Optional<DataObjectKey> block(String fsUuid, String key) {
     return ObjectKeys.parseBlock(key)
         .filter(block -> block.fsUuid().equals(fsUuid) && ListedObjects.isPossible(block));
   }
@@ -128,7 +128,7 @@ public final class BucketBatchLister {
   }
 
   /** Fetches the current state of one object; empty if it does not exist. */
-  public static Optional<ObjectListPage.ListedObject> stat(ObjectStore store, BlockKey block)
+  public static Optional<ObjectListPage.ListedObject> stat(ObjectStore store, DataObjectKey block)
       throws ObjectStoreException {
     String key = ObjectKeys.block(block);
     return store.list(key, null, 1).objects().stream()

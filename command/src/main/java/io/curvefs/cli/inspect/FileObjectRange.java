@@ -1,10 +1,10 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -14,19 +14,19 @@ import java.util.List;
  * @param offset its offset in the file
  * @param objectOffset its offset in the object
  */
-public record FileObjectRange(long offset, int length, BlockKey object, int objectOffset) {
+public record FileObjectRange(long offset, int length, DataObjectKey object, int objectOffset) {
   /** Returns the visible ranges of a chunk in order, without holes. */
   public static List<FileObjectRange> of(String fsUuid, int index, Chunk chunk) {
     List<FileObjectRange> pieces = new ArrayList<>();
     long base = (long) index * ChunkLayout.CHUNK_BYTES;
-    for (Extent visible : ExtentOverlay.of(chunk.getExtentsList()).flattened()) {
+    for (Extent visible : VisibleExtents.of(chunk.getExtentsList()).flattened()) {
       int done = 0;
       while (done < visible.getLength()) {
         int block = (visible.getSliceOffset() + done) / ChunkLayout.BLOCK_BYTES;
         int within = (visible.getSliceOffset() + done) % ChunkLayout.BLOCK_BYTES;
         int length = Math.min(visible.getLength() - done, ChunkLayout.BLOCK_BYTES - within);
-        BlockKey object =
-            new BlockKey(
+        DataObjectKey object =
+            new DataObjectKey(
                 fsUuid,
                 visible.getSlice(),
                 block,

@@ -9,9 +9,9 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -43,7 +43,7 @@ import picocli.CommandLine.Parameters;
       "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key,"
           + " or its last component"
     })
-public final class InfoCommand extends PathCommand {
+public final class InfoCommand extends PathArgumentCommand {
   private static final Pattern INODE = Pattern.compile("[0-9]+");
 
   /** Accepts any prefix that tools put before a key, such as s3://bucket/. */
@@ -133,7 +133,7 @@ public final class InfoCommand extends PathCommand {
       if (number.signum() > 0 && number.bitLength() < Long.SIZE) {
         return reads.inode(new InodeId(number.longValue()));
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
@@ -143,21 +143,21 @@ public final class InfoCommand extends PathCommand {
             .formatted(first, digits, digits));
   }
 
-  private static BlockKey key(FileSystem fileSystem, Matcher typed) throws IOException {
+  private static DataObjectKey key(FileSystem fileSystem, Matcher typed) throws IOException {
     if (typed.group(1) != null && !typed.group(1).equals(fileSystem.getUuid())) {
       throw new IOException(
           ("that object does not belong to '%s', whose keys start with %s: 'curvefs fs list"
                   + " --json' shows each file system's UUID")
               .formatted(fileSystem.getName(), fileSystem.getUuid()));
     }
-    return new BlockKey(
+    return new DataObjectKey(
         fileSystem.getUuid(),
         Long.parseLong(typed.group(2), 16),
         Integer.parseInt(typed.group(3)),
         Integer.parseInt(typed.group(4)));
   }
 
-  private void printObject(SessionlessFileSystemReader asked, BlockKey key, ProgressLine bars)
+  private void printObject(SessionlessFileSystemReader asked, DataObjectKey key, ProgressLine bars)
       throws IOException {
     UncachedMetadataReader reads = new UncachedMetadataReader(asked);
     ObjectReferences owners;
@@ -213,7 +213,7 @@ public final class InfoCommand extends PathCommand {
 
   private static JsonObject toJson(
       FileSystem fileSystem,
-      BlockKey key,
+      DataObjectKey key,
       ObjectReferences owners,
       List<InodeWithPaths> files,
       @Nullable Session writer) {

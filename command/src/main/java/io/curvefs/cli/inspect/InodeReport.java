@@ -16,8 +16,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeUri;
 import java.io.IOException;
@@ -74,7 +74,7 @@ final class InodeReport {
   private void add(IndexedChunk indexed) {
     Chunk chunk = indexed.getChunk();
     shared |= chunk.getShared();
-    BlockSet.of(chunk.getExtentsList())
+    ReferencedObjectSet.of(chunk.getExtentsList())
         .forEach(
             (slice, block, length) -> {
               objects++;

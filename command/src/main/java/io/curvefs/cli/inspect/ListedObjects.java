@@ -1,6 +1,6 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.slice.ChunkLayout;
 import java.util.Arrays;
 import java.util.stream.IntStream;
@@ -39,7 +39,7 @@ public final class ListedObjects<M extends Enum<M>> {
   }
 
   /** Returns whether a slice can contain such a block. */
-  static boolean isPossible(BlockKey block) {
+  static boolean isPossible(DataObjectKey block) {
     return block.sliceId() != 0
         && block.blockIndex() < 1 << BLOCK_BITS
         && block.blockLength() <= ChunkLayout.BLOCK_BYTES;
@@ -51,7 +51,7 @@ public final class ListedObjects<M extends Enum<M>> {
    * @param block must satisfy {@link #isPossible}
    * @param found its length in the bucket
    */
-  public void add(BlockKey block, long found, M mark) {
+  public void add(DataObjectKey block, long found, M mark) {
     if (find(block) >= 0) {
       return; // a duplicate entry would never be marked
     }
@@ -96,7 +96,7 @@ public final class ListedObjects<M extends Enum<M>> {
     return table[slot(slice, length << BLOCK_BITS | block)] - 1;
   }
 
-  public int find(BlockKey block) {
+  public int find(DataObjectKey block) {
     return isPossible(block) ? find(block.sliceId(), block.blockIndex(), block.blockLength()) : -1;
   }
 
@@ -108,8 +108,8 @@ public final class ListedObjects<M extends Enum<M>> {
     return slices[at];
   }
 
-  public BlockKey block(int at) {
-    return new BlockKey(
+  public DataObjectKey block(int at) {
+    return new DataObjectKey(
         fsUuid, slices[at], shapes[at] & ((1 << BLOCK_BITS) - 1), shapes[at] >>> BLOCK_BITS);
   }
 

@@ -1,11 +1,11 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -32,11 +32,11 @@ public record ObjectReferences(
   public static ObjectReferences of(
       UncachedMetadataReader reads,
       ObjectStore store,
-      BlockKey object,
+      DataObjectKey object,
       TaskProgressListener progress)
       throws IOException {
     ObjectListPage.ListedObject stored = BucketBatchLister.stat(store, object).orElse(null);
-    BlockSet garbage = new BlockSet();
+    ReferencedObjectSet garbage = new ReferencedObjectSet();
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true).setSlice(object.sliceId()),
         page -> page.getSlicesList().forEach(garbage::add));
@@ -47,7 +47,7 @@ public record ObjectReferences(
         ScanChunks.newBuilder().setSlice(object.sliceId()),
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
-            BlockSet referred = BlockSet.of(each.getChunk().getExtentsList());
+            ReferencedObjectSet referred = ReferencedObjectSet.of(each.getChunk().getExtentsList());
             if (each.getHolder() == ScannedChunk.Holder.NOBODY) {
               garbage.addAll(referred);
             } else if (has(referred, object)) {
@@ -64,10 +64,11 @@ public record ObjectReferences(
     return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object));
   }
 
-  private static boolean has(BlockSet objects, BlockKey object) {
-    Set<BlockKey> all = new HashSet<>();
+  private static boolean has(ReferencedObjectSet objects, DataObjectKey object) {
+    Set<DataObjectKey> all = new HashSet<>();
     objects.forEach(
-        (slice, block, length) -> all.add(new BlockKey(object.fsUuid(), slice, block, length)));
+        (slice, block, length) ->
+            all.add(new DataObjectKey(object.fsUuid(), slice, block, length)));
     return all.contains(object);
   }
 }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
@@ -98,7 +98,7 @@ public final class ParallelTreeLister<T> {
     ReadReply reply;
     try {
       reply = UncachedMetadataReader.await(asked.answer);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }

@@ -4,7 +4,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
@@ -18,7 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Read access to one file system's metadata, for commands that have no session. Thread-safe. */
-public final class SessionlessFileSystemReader implements RaftGroupReader {
+public final class SessionlessFileSystemReader implements FileSystemMetadataClient {
   private final AdminClient client;
   private final String name;
   private volatile Routing routing;
@@ -99,6 +99,6 @@ public final class SessionlessFileSystemReader implements RaftGroupReader {
           "file system '" + name + "' is on volumes and has no objects: " + instead);
     }
     return S3ObjectStore.open(
-        S3Location.of(routing.getFileSystem().getObjectStore()), S3Limits.DEFAULTS);
+        S3Location.of(routing.getFileSystem().getObjectStore()), S3ConnectionLimits.DEFAULTS);
   }
 }

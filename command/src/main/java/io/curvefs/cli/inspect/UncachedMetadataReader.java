@@ -3,7 +3,7 @@ package io.curvefs.cli.inspect;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
@@ -45,9 +45,9 @@ public final class UncachedMetadataReader {
   /** The number of groups with a page request in flight. */
   private static final int GROUPS_AT_ONCE = 8;
 
-  private final RaftGroupReader reader;
+  private final FileSystemMetadataClient reader;
 
-  public UncachedMetadataReader(RaftGroupReader reader) {
+  public UncachedMetadataReader(FileSystemMetadataClient reader) {
     this.reader = reader;
   }
 
@@ -57,7 +57,7 @@ public final class UncachedMetadataReader {
     void visit(T each) throws IOException;
   }
 
-  public RaftGroupReader reader() {
+  public FileSystemMetadataClient reader() {
     return reader;
   }
 
@@ -73,12 +73,12 @@ public final class UncachedMetadataReader {
   /**
    * Returns the Raft group that stores an inode.
    *
-   * @throws StatusException ENOENT if no inode can have that number
+   * @throws ErrorCodeException ENOENT if no inode can have that number
    */
   public int groupOf(InodeId inode) throws IOException {
     if (inode.partition() >= fileSystem().getPartitionGroupsCount()
         && inode.partition() >= reader.latestRouting().getFileSystem().getPartitionGroupsCount()) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return fileSystem().getPartitionGroups(inode.partition());
   }
@@ -86,13 +86,13 @@ public final class UncachedMetadataReader {
   /**
    * Waits for a response.
    *
-   * @throws StatusException if the request was rejected
+   * @throws ErrorCodeException if the request was rejected
    */
   static ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
     try {
       return answer.join();
     } catch (CompletionException e) {
-      if (!(e.getCause() instanceof StatusException refused)) {
+      if (!(e.getCause() instanceof ErrorCodeException refused)) {
         throw e;
       }
       throw refused.errorCode() == ErrorCode.BAD_REQUEST
@@ -166,12 +166,12 @@ public final class UncachedMetadataReader {
   /**
    * Reads an inode.
    *
-   * @throws StatusException ENOENT if it does not exist
+   * @throws ErrorCodeException ENOENT if it does not exist
    */
   public Inode inode(InodeId id) throws IOException {
     List<Inode> found = inodes(List.of(id.value()));
     if (found.isEmpty()) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return found.get(0);
   }
@@ -204,7 +204,7 @@ public final class UncachedMetadataReader {
   /**
    * Resolves a path from the root, without following symbolic links.
    *
-   * @throws StatusException ENOENT, ENOTDIR or ESTALE
+   * @throws ErrorCodeException ENOENT, ENOTDIR or ESTALE
    */
   public Inode find(ByteString path) throws IOException {
     InodeId at = InodeId.ROOT;
@@ -221,7 +221,7 @@ public final class UncachedMetadataReader {
         GetChunks.newBuilder().setInode(file.value()).setFirst(first).setCount(count);
     try {
       return read(file, ReadRequest.newBuilder().setGetChunks(get)).getChunksList();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }

@@ -1,10 +1,10 @@
 package io.curvefs.cli.mount;
 
 import io.curvefs.client.mount.MountProcess;
-import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionHelp;
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.nio.file.Path;
@@ -78,7 +78,7 @@ public final class MountCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    FaultPoint.armed()
+    CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this mount will crash at {}", where));
     if (readOnly) {
       options.add("ro");
@@ -90,7 +90,7 @@ public final class MountCommand implements Callable<Integer> {
             Path.of(System.getProperty("user.home")));
     MountProcess mount =
         new MountProcess(
-            MountSpec.parse(spec),
+            MountSourceAddress.parse(spec),
             directory,
             parsed,
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT),

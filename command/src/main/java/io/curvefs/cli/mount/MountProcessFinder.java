@@ -1,6 +1,6 @@
 package io.curvefs.cli.mount;
 
-import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.localcluster.CurvefsHome;
 import java.io.IOException;
@@ -37,7 +37,7 @@ final class MountProcessFinder {
     Path descriptors = PROC.resolve(Long.toString(process.pid())).resolve("fd");
     try (Stream<Path> open = Files.list(descriptors)) {
       return open.flatMap(descriptor -> target(descriptor).stream())
-          .filter(SegmentDirectory::isSegment)
+          .filter(JournalSegmentDirectory::isSegment)
           .map(Path::getParent)
           .findFirst();
     } catch (IOException e) {

@@ -1,10 +1,10 @@
 package io.curvefs.cli.mount;
 
-import io.curvefs.cache.queue.DaemonThreads;
-import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.DeadMountException;
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ProcessExitWaiter;
@@ -78,14 +78,14 @@ public final class UmountCommand implements Callable<Integer> {
       requireDetach(absolute);
       return 0;
     }
-    Optional<MountHandle.BacklogStatus> staged = journalStatus(absolute);
+    Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
     Optional<Path> journal =
         staged.isPresent()
             ? staged.map(known -> Path.of(known.directory()))
             : process.flatMap(MountProcessFinder::journal);
     if (staged.isPresent()) {
       if (noWait) {
-        MountHandle.containing(absolute).leaveBacklog();
+        MountControlClient.containing(absolute).leaveBacklog();
         reportDamage(staged.get());
       } else {
         reportDamage(awaitUpload(absolute, staged.get()));
@@ -95,7 +95,7 @@ public final class UmountCommand implements Callable<Integer> {
       if (detach(absolute, process)) {
         return 0;
       }
-    } else if (!MountPoint.unmount(absolute)) {
+    } else if (!MountPointOperations.unmount(absolute)) {
       throw new IOException(
           "%s is in use: 'fuser -vm %s' lists the processes; stop them, or use --lazy"
               .formatted(absolute, absolute));
@@ -118,7 +118,7 @@ public final class UmountCommand implements Callable<Integer> {
   }
 
   private static void requireDetach(Path mountPoint) throws IOException, InterruptedException {
-    if (!MountPoint.detach(mountPoint)) {
+    if (!MountPointOperations.detach(mountPoint)) {
       throw new IOException(
           mountPoint + " cannot be unmounted: check that this user has permission");
     }
@@ -131,8 +131,10 @@ public final class UmountCommand implements Callable<Integer> {
    */
   private boolean detach(Path mountPoint, Optional<ProcessHandle> process)
       throws IOException, InterruptedException {
-    Optional<MountHandle.MountReference> held =
-        isResponsive ? Optional.of(MountHandle.containing(mountPoint).hold()) : Optional.empty();
+    Optional<MountControlClient.MountReference> held =
+        isResponsive
+            ? Optional.of(MountControlClient.containing(mountPoint).hold())
+            : Optional.empty();
     try {
       requireDetach(mountPoint);
       if (held.isEmpty()
@@ -141,7 +143,7 @@ public final class UmountCommand implements Callable<Integer> {
         return false;
       }
     } finally {
-      held.ifPresent(MountHandle.MountReference::close);
+      held.ifPresent(MountControlClient.MountReference::close);
     }
     if (ProcessExitWaiter.await(process.get(), EXIT_TIMEOUT)) {
       return false;
@@ -158,8 +160,8 @@ public final class UmountCommand implements Callable<Integer> {
    *
    * @return false if the mount did not confirm that in time
    */
-  private static boolean awaitWritten(MountHandle.MountReference mount, ProcessHandle process)
-      throws InterruptedException {
+  private static boolean awaitWritten(
+      MountControlClient.MountReference mount, ProcessHandle process) throws InterruptedException {
     long begun = System.nanoTime();
     long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
     try {
@@ -208,19 +210,19 @@ public final class UmountCommand implements Callable<Integer> {
    * Returns the journal's status. Also empty if the mount does not respond; the data then stays
    * safely in the journal.
    */
-  private Optional<MountHandle.BacklogStatus> journalStatus(Path mountPoint) {
+  private Optional<MountControlClient.BacklogStatus> journalStatus(Path mountPoint) {
     if (!isResponsive) {
       return Optional.empty();
     }
     try {
-      return MountHandle.containing(mountPoint).backlog();
+      return MountControlClient.containing(mountPoint).backlog();
     } catch (IOException e) {
       return Optional.empty();
     }
   }
 
   /** Reports data that the journal's disk has lost and that no mount can upload. */
-  public static void reportDamage(MountHandle.BacklogStatus staged) {
+  public static void reportDamage(MountControlClient.BacklogStatus staged) {
     staged
         .damaged()
         .forEach(damaged -> System.err.println("curvefs: " + TerminalEscaper.escape(damaged)));
@@ -231,11 +233,12 @@ public final class UmountCommand implements Callable<Integer> {
    *
    * @return the last status that the mount reported
    */
-  private MountHandle.BacklogStatus awaitUpload(Path mountPoint, MountHandle.BacklogStatus first)
+  private MountControlClient.BacklogStatus awaitUpload(
+      Path mountPoint, MountControlClient.BacklogStatus first)
       throws IOException, InterruptedException {
     long begun = System.nanoTime();
     long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
-    MountHandle.BacklogStatus left = first;
+    MountControlClient.BacklogStatus left = first;
     while (left.bytes() > 0) {
       long now = System.nanoTime();
       if (now - begun > TimeUnit.SECONDS.toNanos(waitSecondsMax)) {
@@ -266,10 +269,10 @@ public final class UmountCommand implements Callable<Integer> {
    * @throws IOException if the mount has stopped responding; the one-line message includes the
    *     previous status
    */
-  private static MountHandle.BacklogStatus refreshStatus(
-      Path mountPoint, MountHandle.BacklogStatus before) throws IOException {
+  private static MountControlClient.BacklogStatus refreshStatus(
+      Path mountPoint, MountControlClient.BacklogStatus before) throws IOException {
     try {
-      return MountHandle.containing(mountPoint).backlog().orElse(before);
+      return MountControlClient.containing(mountPoint).backlog().orElse(before);
     } catch (DeadMountException e) {
       throw e;
     } catch (IOException e) {
@@ -281,7 +284,7 @@ public final class UmountCommand implements Callable<Integer> {
     }
   }
 
-  private static String describe(MountHandle.BacklogStatus staged) {
+  private static String describe(MountControlClient.BacklogStatus staged) {
     return staged.files() + " files with " + staged.bytes() + " bytes";
   }
 
@@ -291,10 +294,11 @@ public final class UmountCommand implements Callable<Integer> {
    * @throws IOException also if its disk is unresponsive
    */
   private static long bytesIn(Path journal) throws IOException {
-    return DaemonThreads.await(
+    return AbandonableCallRunner.await(
         "the disk of write-back journal " + journal,
-        DaemonThreads.start("writeback-look", () -> SegmentDirectory.bytesIn(journal)),
-        DaemonThreads.RESPONSE_TIMEOUT);
+        AbandonableCallRunner.start(
+            "writeback-look", () -> JournalSegmentDirectory.bytesIn(journal)),
+        AbandonableCallRunner.RESPONSE_TIMEOUT);
   }
 
   /**
@@ -325,7 +329,7 @@ public final class UmountCommand implements Callable<Integer> {
    */
   private Optional<ProcessHandle> process(Path mountPoint) throws DeadMountException {
     try {
-      long pid = MountHandle.containing(mountPoint).pid();
+      long pid = MountControlClient.containing(mountPoint).pid();
       isResponsive = true;
       return ProcessHandle.of(pid);
     } catch (DeadMountException e) {

@@ -6,7 +6,7 @@ import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -33,28 +33,28 @@ public final class DirectoryPathResolver {
   /**
    * Resolves a path from the root to a directory, without following symbolic links.
    *
-   * @throws StatusException ENOENT or ENOTDIR
+   * @throws ErrorCodeException ENOENT or ENOTDIR
    */
-  public InodeId find(ByteString path) throws StatusException {
+  public InodeId find(ByteString path) throws ErrorCodeException {
     InodeId at = InodeId.ROOT;
     for (ByteString name : FileNameCodec.names(path)) {
       at = namespace.child(at, name);
     }
     if (!namespace.attributes(at).isDirectory()) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     return at;
   }
 
   /** Returns a directory's path: empty for the root, null if the directory does not exist. */
-  public @Nullable ByteString of(InodeId directory) throws StatusException {
+  public @Nullable ByteString of(InodeId directory) throws ErrorCodeException {
     if (directory.equals(InodeId.ROOT)) {
       return ByteString.EMPTY;
     }
     Attributes attributes;
     try {
       attributes = namespace.attributes(directory);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         return null;
       }
@@ -66,7 +66,7 @@ public final class DirectoryPathResolver {
     return above == null || name == null ? null : above.concat(SLASH).concat(name);
   }
 
-  private Map<InodeId, ByteString> subdirectories(InodeId directory) throws StatusException {
+  private Map<InodeId, ByteString> subdirectories(InodeId directory) throws ErrorCodeException {
     Map<InodeId, ByteString> known = names.get(directory);
     if (known != null) {
       return known;

@@ -4,7 +4,7 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -50,7 +50,7 @@ public final class ProfileCommand implements Callable<Integer> {
       names = "--by",
       paramLabel = "op|uid|pid|inode",
       description = "Field to group requests by. Default: op")
-  private AccessProfile.GroupingField by = AccessProfile.GroupingField.OP;
+  private AccessLogAggregator.GroupingField by = AccessLogAggregator.GroupingField.OP;
 
   @Option(
       names = "--interval",
@@ -82,7 +82,7 @@ public final class ProfileCommand implements Callable<Integer> {
     if (source.equals(INPUT)) {
       profileLog(System.in);
     } else if (Files.isDirectory(FileNameCodec.path(source))) {
-      follow(MountHandle.containing(FileNameCodec.path(source)));
+      follow(MountControlClient.containing(FileNameCodec.path(source)));
     } else {
       try (InputStream file = Files.newInputStream(FileNameCodec.path(source))) {
         profileLog(file);
@@ -97,8 +97,8 @@ public final class ProfileCommand implements Callable<Integer> {
   }
 
   private void profileLog(InputStream log) throws IOException {
-    ProfileSeries series =
-        new ProfileSeries(by, interval == null ? null : Duration.ofSeconds(interval));
+    AccessLogIntervalProfiler series =
+        new AccessLogIntervalProfiler(by, interval == null ? null : Duration.ofSeconds(interval));
     BufferedReader lines = new BufferedReader(new InputStreamReader(log, StandardCharsets.UTF_8));
     for (String line = lines.readLine(); line != null; line = lines.readLine()) {
       series.add(line).ifPresent(part -> show(part.begin(), part.profile()));
@@ -106,7 +106,7 @@ public final class ProfileCommand implements Callable<Integer> {
     show(series.current().begin(), series.current().profile());
   }
 
-  private void follow(MountHandle mount) throws IOException {
+  private void follow(MountControlClient mount) throws IOException {
     String none = "the mount at %s writes no access log: mount it with -o access_log=FILE";
     Path log = mount.accessLog().orElseThrow(() -> new IOException(none.formatted(mount.root())));
     int seconds = interval == null ? LIVE_SECONDS : interval;
@@ -119,7 +119,7 @@ public final class ProfileCommand implements Callable<Integer> {
     }
   }
 
-  private void follow(MountHandle mount, AccessLogTail tail, int seconds, int tables)
+  private void follow(MountControlClient mount, AccessLogTail tail, int seconds, int tables)
       throws IOException {
     long next = System.nanoTime();
     // stop when the pipe closes, as with head(1)
@@ -128,14 +128,14 @@ public final class ProfileCommand implements Callable<Integer> {
       next += TimeUnit.SECONDS.toNanos(seconds);
       InterruptibleRunner.sleepUntil(next);
       mount.requirePresent();
-      AccessProfile profile = new AccessProfile(by);
+      AccessLogAggregator profile = new AccessLogAggregator(by);
       tail.read(profile::add);
       show(begin, profile);
     }
   }
 
-  private void show(@Nullable Instant begin, AccessProfile profile) {
-    List<AccessProfile.ProfileRow> lines = profile.lines(top);
+  private void show(@Nullable Instant begin, AccessLogAggregator profile) {
+    List<AccessLogAggregator.ProfileRow> lines = profile.lines(top);
     if (json) {
       JsonObject shown = new JsonObject();
       shown.put("begin", begin == null ? "" : begin.toString());
@@ -146,7 +146,7 @@ public final class ProfileCommand implements Callable<Integer> {
       return;
     }
     TextTable table = new TextTable(by.name(), "COUNT", "AVG µs", "P99 µs", "TOTAL s", "SHARE %");
-    for (AccessProfile.ProfileRow line : lines) {
+    for (AccessLogAggregator.ProfileRow line : lines) {
       table.row(
           line.key(),
           line.count(),

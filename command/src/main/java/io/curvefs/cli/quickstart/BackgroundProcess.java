@@ -1,7 +1,7 @@
 package io.curvefs.cli.quickstart;
 
 import io.curvefs.localcluster.CurvefsHome;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.ProcessExitWaiter;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -47,18 +47,18 @@ final class BackgroundProcess {
 
   static BackgroundProcess s3(QuickstartPaths paths, QuickstartSettings settings) {
     List<String> command =
-        LocalClusterCommands.s3(paths.s3(), QuickstartSettings.BUCKET, settings.s3Port());
+        LocalClusterArguments.s3(paths.s3(), QuickstartSettings.BUCKET, settings.s3Port());
     return new BackgroundProcess("S3 store", "s3", command, paths);
   }
 
   static BackgroundProcess metaserver(QuickstartPaths paths, QuickstartSettings settings) {
     List<String> command =
-        LocalClusterCommands.metaserver(1, settings.metaPort(), paths.metaserver());
+        LocalClusterArguments.metaserver(1, settings.metaPort(), paths.metaserver());
     return new BackgroundProcess("metaserver", "metaserver", command, paths);
   }
 
   static BackgroundProcess mount(QuickstartPaths paths, QuickstartSettings settings) {
-    List<String> command = LocalClusterCommands.line("mount", settings.source(), paths.mount());
+    List<String> command = LocalClusterArguments.line("mount", settings.source(), paths.mount());
     return new BackgroundProcess("mount", "mount", command, paths);
   }
 
@@ -98,7 +98,7 @@ final class BackgroundProcess {
   /** Starts the process in its own session, so that closing a terminal does not stop it. */
   void start(CurvefsHome home) throws IOException {
     started =
-        new ProcessBuilder(LocalClusterCommands.line("setsid", home.curvefs(), command))
+        new ProcessBuilder(LocalClusterArguments.line("setsid", home.curvefs(), command))
             .directory(Path.of("/").toFile())
             .redirectInput(Path.of("/dev/null").toFile())
             .redirectErrorStream(true)

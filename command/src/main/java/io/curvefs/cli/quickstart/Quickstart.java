@@ -1,12 +1,12 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.CurvefsHome;
 import io.curvefs.localcluster.DirectoryTrees;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.LoopbackPorts;
 import io.curvefs.localcluster.ProcessExitWaiter;
 import io.curvefs.proto.CoordinateReply;
@@ -101,7 +101,7 @@ public final class Quickstart {
     if (saved.isEmpty()) {
       LoopbackPorts.PortReservation s3 = LoopbackPorts.reserve(S3_PORT_PREFERRED, 1);
       LoopbackPorts.PortReservation meta =
-          LoopbackPorts.reserve(META_PORT_PREFERRED, LocalClusterCommands.METASERVER_PORTS);
+          LoopbackPorts.reserve(META_PORT_PREFERRED, LocalClusterArguments.METASERVER_PORTS);
       QuickstartSettings chosen = new QuickstartSettings(s3.first(), meta.first(), paths.mount());
       chosen.save(paths);
       reserved.addAll(List.of(s3, meta));
@@ -127,7 +127,7 @@ public final class Quickstart {
     start(
         BackgroundProcess.metaserver(paths, settings),
         settings.metaPort(),
-        LocalClusterCommands.METASERVER_PORTS);
+        LocalClusterArguments.METASERVER_PORTS);
     for (LoopbackPorts.PortReservation ports : reserved) {
       ports.close();
     }
@@ -245,13 +245,13 @@ public final class Quickstart {
     removeMountPoint(paths); // left by an earlier run at another path
     Files.createDirectories(paths.mount());
     Files.writeString(paths.mountPointRecord(), paths.mount() + "\n");
-    MountPoint.protect(paths.mount());
+    MountPointOperations.protect(paths.mount());
   }
 
   /** Removes the mount point if quickstart created it. Nothing may be mounted there. */
   static void removeMountPoint(QuickstartPaths paths) throws IOException {
     if (Files.exists(paths.mountPointRecord())) {
-      MountPoint.remove(Path.of(Files.readString(paths.mountPointRecord()).strip()));
+      MountPointOperations.remove(Path.of(Files.readString(paths.mountPointRecord()).strip()));
       Files.delete(paths.mountPointRecord());
     }
   }
@@ -262,7 +262,7 @@ public final class Quickstart {
       // Any existing mount belongs to a dead process, and the new mount replaces it.
       runMount(settings);
     }
-    long pid = MountHandle.containing(paths.mount()).pid();
+    long pid = MountControlClient.containing(paths.mount()).pid();
     BackgroundProcess.mount(paths, settings).writePidFile(pid);
     out.printf(
         "%-12s %s at %s (process %d)%n",
@@ -271,7 +271,7 @@ public final class Quickstart {
 
   private static boolean isServed(Path point) {
     try {
-      MountHandle.containing(point).pid();
+      MountControlClient.containing(point).pid();
       return true;
     } catch (IOException e) {
       return false;

@@ -1,10 +1,10 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.cli.bench.MountProbe;
+import io.curvefs.cli.bench.KernelPageCacheDropper;
 import io.curvefs.cli.bench.MountRequestCounts;
-import io.curvefs.cli.bench.PageCache;
+import io.curvefs.cli.bench.MountResourceSampler;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
@@ -15,8 +15,8 @@ final class QuickstartBenchmark {
   private static final long SEED = 1;
   private static final int THREADS_MAX = 4;
 
-  private final MountHandle mount;
-  private final MountProbe probe;
+  private final MountControlClient mount;
+  private final MountResourceSampler probe;
   private final PrintStream out;
   private final TrainingDataset dataset =
       new TrainingDataset(SEED, TrainingDataset.DatasetShape.QUICKSTART);
@@ -25,8 +25,8 @@ final class QuickstartBenchmark {
           "PHASE", "FILES/S", "MIB/S", "S3 PUT", "S3 GET", "METADATA", "CPU", "OPERATIONS");
 
   QuickstartBenchmark(Path directory, PrintStream out) throws IOException {
-    mount = MountHandle.containing(directory);
-    probe = new MountProbe(mount);
+    mount = MountControlClient.containing(directory);
+    probe = new MountResourceSampler(mount);
     this.out = out;
   }
 
@@ -45,7 +45,7 @@ final class QuickstartBenchmark {
       }
       probe.makeCold();
       measure("cold", () -> copy.read(1));
-      PageCache.drop(copy.files());
+      KernelPageCacheDropper.drop(copy.files());
       measure("warm, client's caches", () -> copy.read(2));
       measure("warm, page cache", () -> copy.read(3));
     }
@@ -64,10 +64,10 @@ final class QuickstartBenchmark {
   }
 
   private void measure(String title, BenchmarkPhase phase) throws IOException {
-    MountProbe.MountUsageSample before = probe.read();
+    MountResourceSampler.MountUsageSample before = probe.read();
     double seconds = phase.run();
     out.printf("  %s: %.1f s%n", title, seconds);
-    MountProbe.MountUsageSample cost = probe.read().since(before);
+    MountResourceSampler.MountUsageSample cost = probe.read().since(before);
     MountRequestCounts requests = cost.requests();
     table.row(
         title,

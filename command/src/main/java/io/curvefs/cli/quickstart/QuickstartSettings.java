@@ -1,7 +1,7 @@
 package io.curvefs.cli.quickstart;
 
 import io.curvefs.client.mount.MountTable;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.Writer;
@@ -63,7 +63,7 @@ public record QuickstartSettings(int s3Port, int metaPort, Path mount) {
 
   /** Returns the mount source. */
   String source() {
-    return LocalClusterCommands.address(metaPort) + "/" + FILE_SYSTEM;
+    return LocalClusterArguments.address(metaPort) + "/" + FILE_SYSTEM;
   }
 
   boolean isMounted(Path directory) throws IOException {
@@ -73,7 +73,7 @@ public record QuickstartSettings(int s3Port, int metaPort, Path mount) {
   }
 
   String endpoint() {
-    return LocalClusterCommands.endpoint(s3Port);
+    return LocalClusterArguments.endpoint(s3Port);
   }
 
   static final String FILE_SYSTEM = "quickstart";

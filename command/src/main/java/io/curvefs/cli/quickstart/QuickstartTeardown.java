@@ -1,6 +1,6 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.client.mount.MountPoint;
+import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.CurvefsHome;
 import io.curvefs.localcluster.DirectoryTrees;
@@ -78,7 +78,7 @@ public final class QuickstartTeardown {
           "The metaserver is dead, so the mount cannot be flushed: its unwritten data is lost");
       stop(process);
       if (settings.isMounted(point)) {
-        MountPoint.detach(point);
+        MountPointOperations.detach(point);
       }
       return;
     }

@@ -1,6 +1,6 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.cli.bench.TestDataGenerator;
+import io.curvefs.cli.bench.BenchDataGenerator;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -80,7 +80,7 @@ public final class TrainingDataset {
     this.shape = shape;
     this.seed = seed;
     Random random = new Random(seed);
-    TestDataGenerator content = new TestDataGenerator(seed, TestDataGenerator.PIECE_BYTES);
+    BenchDataGenerator content = new BenchDataGenerator(seed, BenchDataGenerator.PIECE_BYTES);
     int perDirectory = (shape.samples + shape.directories - 1) / shape.directories;
     for (int i = 0; i < shape.samples; i++) {
       String name = "class-%02d/sample-%03d".formatted(i / perDirectory, i % perDirectory);
@@ -91,7 +91,7 @@ public final class TrainingDataset {
     }
   }
 
-  private void add(String name, int bytes, TestDataGenerator content) {
+  private void add(String name, int bytes, BenchDataGenerator content) {
     int number = samples.size();
     samples.add(new SampleFile(number, name, bytes, content.checksum(number, bytes)));
   }
@@ -102,8 +102,8 @@ public final class TrainingDataset {
   }
 
   /** Returns one generator per thread, which produces a file's data from its sample number. */
-  List<TestDataGenerator> contents(int threads) {
-    return TestDataGenerator.forThreads(threads, seed, TestDataGenerator.PIECE_BYTES);
+  List<BenchDataGenerator> contents(int threads) {
+    return BenchDataGenerator.forThreads(threads, seed, BenchDataGenerator.PIECE_BYTES);
   }
 
   /** Returns all files, small and large. */
@@ -127,7 +127,7 @@ public final class TrainingDataset {
    */
   public List<SampleRange> records() {
     Random random = new Random(~seed);
-    TestDataGenerator content = new TestDataGenerator(seed, TestDataGenerator.PIECE_BYTES);
+    BenchDataGenerator content = new BenchDataGenerator(seed, BenchDataGenerator.PIECE_BYTES);
     List<SampleRange> records = new ArrayList<>();
     for (SampleFile shard : samples.subList(shape.samples, samples.size())) {
       int steps = (RECORD_BYTES_MAX - RECORD_BYTES_MIN) / RECORD_STEP_BYTES + 1;

@@ -5,8 +5,8 @@ import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.TRUNCATE_EXISTING;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import io.curvefs.cli.bench.BenchDataGenerator;
 import io.curvefs.cli.bench.ParallelRunner;
-import io.curvefs.cli.bench.TestDataGenerator;
 import io.curvefs.cli.quickstart.TrainingDataset.SampleFile;
 import io.curvefs.cli.quickstart.TrainingDataset.SampleRange;
 import io.curvefs.cli.terminal.TerminalProgressBar;
@@ -43,7 +43,7 @@ public final class TrainingDatasetFiles implements AutoCloseable {
     this.dataset = dataset;
     this.directory = directory;
     this.threads = threads;
-    buffers = ParallelRunner.buffers(threads, TestDataGenerator.PIECE_BYTES);
+    buffers = ParallelRunner.buffers(threads, BenchDataGenerator.PIECE_BYTES);
   }
 
   /** Returns whether an earlier run has written the whole dataset. */
@@ -62,7 +62,7 @@ public final class TrainingDatasetFiles implements AutoCloseable {
     for (SampleFile sample : dataset.samples()) {
       Files.createDirectories(directory.resolve(sample.name()).getParent());
     }
-    List<TestDataGenerator> contents = dataset.contents(threads);
+    List<BenchDataGenerator> contents = dataset.contents(threads);
     double seconds =
         runInParallel(
             "writing", dataset.samples(), (thread, sample) -> write(sample, contents.get(thread)));
@@ -70,7 +70,7 @@ public final class TrainingDatasetFiles implements AutoCloseable {
     return seconds;
   }
 
-  private void write(SampleFile sample, TestDataGenerator content) throws IOException {
+  private void write(SampleFile sample, BenchDataGenerator content) throws IOException {
     Path file = directory.resolve(sample.name());
     try (FileChannel channel = FileChannel.open(file, CREATE, TRUNCATE_EXISTING, WRITE)) {
       content.write(channel, sample.number(), sample.bytes());

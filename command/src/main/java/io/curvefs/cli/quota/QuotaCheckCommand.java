@@ -1,15 +1,15 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.cli.quota.QuotaCheck.MischargedDirectory;
-import io.curvefs.cli.quota.QuotaCheck.QuotaCheckResult;
-import io.curvefs.cli.quota.QuotaCheck.QuotaComparison;
+import io.curvefs.cli.quota.QuotaCounterVerifier.MischargedDirectory;
+import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaCheckResult;
+import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaComparison;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.List;
@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
       "Exits with 1 if they differ. Totals of a tree that is being written may not be"
           + " comparable; this is reported but does not count as a difference."
     })
-final class QuotaCheckCommand extends QuotaAdminCommand {
+final class QuotaCheckCommand extends AbstractQuotaCommand {
   @Parameters(
       index = "1",
       arity = "0..1",
@@ -50,8 +50,8 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
     try (MetaClient meta = open("check");
         ProgressLine progress = new ProgressLine()) {
       InodeId top = directory(meta, path);
-      QuotaCheck check =
-          new QuotaCheck(
+      QuotaCounterVerifier check =
+          new QuotaCounterVerifier(
               meta,
               () -> awaitUsage(meta, top),
               names -> progress.show("checked " + names + " entries"));
@@ -82,10 +82,10 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
     return findings.hasDifference() ? 1 : 0;
   }
 
-  private static void recount(MetaClient meta, InodeId directory) throws StatusException {
+  private static void recount(MetaClient meta, InodeId directory) throws ErrorCodeException {
     try {
       meta.quotas().recount(directory);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) { // ENOENT: the directory was removed concurrently
         throw e;
       }

@@ -90,7 +90,7 @@ public final class QuotaCommand {
         "  curvefs quota set train /users/ann --bytes 10G --inodes 100000 --meta HOST1:6700",
         "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
       })
-  static final class SetQuotaCommand extends QuotaAdminCommand {
+  static final class SetQuotaCommand extends AbstractQuotaCommand {
     @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 
@@ -141,7 +141,7 @@ public final class QuotaCommand {
   }
 
   @Command(name = "get", description = "Show a directory's quota and usage.")
-  static final class GetQuotaCommand extends QuotaAdminCommand {
+  static final class GetQuotaCommand extends AbstractQuotaCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -170,7 +170,7 @@ public final class QuotaCommand {
   }
 
   @Command(name = "list", description = "List all quotas at or below a path.")
-  static final class ListQuotasCommand extends QuotaAdminCommand {
+  static final class ListQuotasCommand extends AbstractQuotaCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -216,7 +216,7 @@ public final class QuotaCommand {
   @Command(
       name = "remove",
       description = "Remove a directory's quota. Quotas above and below it are kept.")
-  static final class RemoveQuotaCommand extends QuotaAdminCommand {
+  static final class RemoveQuotaCommand extends AbstractQuotaCommand {
     @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 

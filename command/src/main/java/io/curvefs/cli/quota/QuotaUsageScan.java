@@ -6,7 +6,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -63,7 +63,7 @@ final class QuotaUsageScan {
    * Walks the tree. The quotas above the top directory are taken from its attributes without
    * verification.
    */
-  void walk(InodeId top, ByteString path) throws StatusException {
+  void walk(InodeId top, ByteString path) throws ErrorCodeException {
     Attributes directory = namespace.attributes(top);
     List<Long> above = new ArrayList<>(directory.extras().getTreesList());
     above.remove(Long.valueOf(top.value()));
@@ -101,11 +101,11 @@ final class QuotaUsageScan {
 
   /** Counts one page. Returns where the next page starts, or null if there is none. */
   private @Nullable ByteString list(DirectoryQuotas place, ByteString after)
-      throws StatusException {
+      throws ErrorCodeException {
     NamespaceClient.PageWithAttributes page;
     try {
       page = namespace.listWithAttributes(place.directory, after);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         return null; // removed concurrently
       }

@@ -1,7 +1,7 @@
 package io.curvefs.cli.server;
 
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectoryCheck;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -195,7 +195,7 @@ public final class MetaServerCommand implements Callable<Integer> {
                 blockCacheMib << 20,
                 writeBufferMib << 20,
                 RaftSettings.DEFAULT.withElectionMillis(electionMillis),
-                new AccessConfig(open, tokenFile)),
+                new ClusterKeyConfig(open, tokenFile)),
             registry,
             announce,
             message -> {

@@ -19,7 +19,7 @@ public final class LiveStatsTable {
   private static final String UNITS = "KMGTP";
   private static final int STEP = 1024;
 
-  private record StatsColumn(String title, int width, Function<CounterInterval, String> cell) {}
+  private record StatsColumn(String title, int width, Function<CounterSampleDelta, String> cell) {}
 
   /**
    * A group of columns under one title.
@@ -27,7 +27,7 @@ public final class LiveStatsTable {
    * @param shown whether the group has data to show
    */
   private record ColumnGroup(
-      String title, Predicate<CounterInterval> shown, List<StatsColumn> columns) {
+      String title, Predicate<CounterSampleDelta> shown, List<StatsColumn> columns) {
     ColumnGroup(String title, List<StatsColumn> columns) {
       this(title, interval -> true, columns);
     }
@@ -124,7 +124,7 @@ public final class LiveStatsTable {
     groups = List.copyOf(all);
   }
 
-  private static boolean isWarmed(CounterInterval interval) {
+  private static boolean isWarmed(CounterSampleDelta interval) {
     return interval.now("curvefs.warmup.jobs") > 0
         || interval.now("curvefs.warmup.bytes") > 0
         || interval.now("curvefs.warmup.files{outcome=cached}") > 0;
@@ -150,7 +150,7 @@ public final class LiveStatsTable {
    * Returns the two header lines: group titles and column titles. The header changes when the
    * visible groups do.
    */
-  public String header(CounterInterval interval) {
+  public String header(CounterSampleDelta interval) {
     String titles =
         shown(interval)
             .map(group -> centred(group.title, group.width()))
@@ -158,16 +158,16 @@ public final class LiveStatsTable {
     return titles + "\n" + line(interval, StatsColumn::title);
   }
 
-  private String line(CounterInterval interval, Function<StatsColumn, String> text) {
+  private String line(CounterSampleDelta interval, Function<StatsColumn, String> text) {
     return shown(interval).map(group -> group.line(text)).collect(Collectors.joining("|"));
   }
 
-  private Stream<ColumnGroup> shown(CounterInterval interval) {
+  private Stream<ColumnGroup> shown(CounterSampleDelta interval) {
     return groups.stream().filter(group -> group.shown.test(interval));
   }
 
   /** Returns the line for one interval. Rates are per second. */
-  public String row(CounterInterval interval) {
+  public String row(CounterSampleDelta interval) {
     return line(interval, column -> column.cell.apply(interval));
   }
 

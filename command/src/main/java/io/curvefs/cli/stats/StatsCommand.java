@@ -5,7 +5,7 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.RaftStatsClient;
 import io.curvefs.cli.terminal.TerminalDetector;
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -56,7 +56,7 @@ public final class StatsCommand implements Callable<Integer> {
     if ((interval != null && interval < 1) || (count != null && count < 1)) {
       throw new IllegalArgumentException("--interval and --count must be at least 1");
     }
-    MountHandle mount = MountHandle.containing(directory);
+    MountControlClient mount = MountControlClient.containing(directory);
     if (json) {
       JsonOutput.print(mount.statistics());
       return 0;
@@ -78,9 +78,9 @@ public final class StatsCommand implements Callable<Integer> {
     return 0;
   }
 
-  private static void live(MountHandle mount, int seconds, int lines) throws IOException {
+  private static void live(MountControlClient mount, int seconds, int lines) throws IOException {
     try (RaftStatsClient raft = new RaftStatsClient(mount.spec().servers())) {
-      Optional<MountHandle.BacklogStatus> staged = mount.backlog();
+      Optional<MountControlClient.BacklogStatus> staged = mount.backlog();
       staged.ifPresent(UmountCommand::reportDamage);
       LiveStatsTable table = new LiveStatsTable(staged.isPresent());
       String header = "";
@@ -89,7 +89,7 @@ public final class StatsCommand implements Callable<Integer> {
       for (int line = 0; line < lines && !System.out.checkError(); line++) {
         InterruptibleRunner.sleepUntil(before.nanos + TimeUnit.SECONDS.toNanos(seconds));
         CounterSample after = CounterSample.of(mount, raft);
-        CounterInterval interval = after.since(before);
+        CounterSampleDelta interval = after.since(before);
         before = after;
         String wanted = table.header(interval);
         if (line % SCREEN_LINES == 0 || !wanted.equals(header)) {
@@ -111,7 +111,7 @@ public final class StatsCommand implements Callable<Integer> {
    */
   private record CounterSample(
       long nanos, Map<String, Double> mount, Map<HostPort, Map<String, Double>> raft) {
-    static CounterSample of(MountHandle mount, RaftStatsClient raft) throws IOException {
+    static CounterSample of(MountControlClient mount, RaftStatsClient raft) throws IOException {
       try {
         return new CounterSample(System.nanoTime(), mount.statistics(), raft.read());
       } catch (IOException e) {
@@ -120,10 +120,11 @@ public final class StatsCommand implements Callable<Integer> {
       }
     }
 
-    CounterInterval since(CounterSample before) {
+    CounterSampleDelta since(CounterSample before) {
       Set<HostPort> both = new HashSet<>(raft.keySet());
       both.retainAll(before.raft.keySet());
-      return new CounterInterval(before.values(both), values(both), (nanos - before.nanos) / 1e9);
+      return new CounterSampleDelta(
+          before.values(both), values(both), (nanos - before.nanos) / 1e9);
     }
 
     /**

@@ -3,8 +3,8 @@ package io.curvefs.cli.support;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.mount.KnownClusters;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -45,7 +45,7 @@ public final class AdminClient implements AutoCloseable {
   /** Default request timeout; long enough for an election. */
   public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
 
-  private static final GroupId COORDINATOR = new GroupId(0);
+  private static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   private final ClientCredentials credentials;
   private final RpcClient rpc;
@@ -71,7 +71,7 @@ public final class AdminClient implements AutoCloseable {
     return credentials;
   }
 
-  private List<HostPort> members(GroupId group) {
+  private List<HostPort> members(RaftGroupId group) {
     if (group.equals(COORDINATOR)) {
       return servers;
     }
@@ -97,7 +97,7 @@ public final class AdminClient implements AutoCloseable {
     try {
       return await(
           call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, timeout));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       throw KnownClusters.ofThisUser().explain(e, servers);
     }
   }
@@ -111,7 +111,7 @@ public final class AdminClient implements AutoCloseable {
       CoordinateRequest.Builder request, String remedy) throws IOException {
     try {
       return callCoordinator(request, DEFAULT_TIMEOUT);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BAD_REQUEST) {
         throw new IOException("the metaservers run an older version: " + remedy, e);
       }
@@ -146,7 +146,7 @@ public final class AdminClient implements AutoCloseable {
   public CompletableFuture<ReadReply> read(
       int group, FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) {
     request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
-    return call(new GroupId(group), RpcMethod.READ, request.build(), ReadReply.class, timeout);
+    return call(new RaftGroupId(group), RpcMethod.READ, request.build(), ReadReply.class, timeout);
   }
 
   /**
@@ -171,12 +171,13 @@ public final class AdminClient implements AutoCloseable {
 
   /** Sends a backup request to the leader of any group, asynchronously. */
   public CompletableFuture<BackupReply> backup(
-      GroupId group, BackupRequest request, Duration timeout) {
+      RaftGroupId group, BackupRequest request, Duration timeout) {
     return call(group, RpcMethod.BACKUP, request, BackupReply.class, timeout);
   }
 
   /**
-   * Like {@link #backup(GroupId, BackupRequest, Duration)}, but to one server and without retries.
+   * Like {@link #backup(RaftGroupId, BackupRequest, Duration)}, but to one server and without
+   * retries.
    */
   public CompletableFuture<BackupReply> backup(
       HostPort server, BackupRequest request, Duration timeout) {
@@ -190,20 +191,20 @@ public final class AdminClient implements AutoCloseable {
   }
 
   private <T extends MessageLite> CompletableFuture<T> call(
-      GroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) {
+      RaftGroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) {
     return leaders.call(group, method, request, reply, Deadline.in(timeout));
   }
 
   /**
    * Waits for a response.
    *
-   * @throws StatusException if the request was rejected
+   * @throws ErrorCodeException if the request was rejected
    */
   public static <T> T await(CompletableFuture<T> answer) throws IOException {
     try {
       return answer.join();
     } catch (CompletionException e) {
-      if (RpcErrors.unwrap(e) instanceof StatusException refused) {
+      if (RpcErrors.unwrap(e) instanceof ErrorCodeException refused) {
         throw refused;
       }
       throw e;

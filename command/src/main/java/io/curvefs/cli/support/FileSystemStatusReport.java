@@ -15,8 +15,8 @@ import java.util.Map;
 public final class FileSystemStatusReport {
   private FileSystemStatusReport() {}
 
-  public static List<FileSystemStatus> fetch(AdminCommand command, String name, Duration timeout)
-      throws IOException {
+  public static List<FileSystemStatus> fetch(
+      MetaServerRequestCommand command, String name, Duration timeout) throws IOException {
     try (AdminClient client = command.connect()) {
       return client.fileSystems(name, timeout);
     }

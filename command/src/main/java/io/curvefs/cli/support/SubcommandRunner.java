@@ -117,7 +117,7 @@ public final class SubcommandRunner {
               if (failure instanceof IOException expected) {
                 command
                     .getErr()
-                    .println("curvefs: " + text(FileErrorMessages.withReason(expected)));
+                    .println("curvefs: " + text(NioExceptionMessages.withReason(expected)));
               } else if (failure instanceof IllegalArgumentException) {
                 command.getErr().println("curvefs: " + text(failure));
               } else {

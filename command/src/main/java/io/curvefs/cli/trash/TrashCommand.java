@@ -1,12 +1,12 @@
 package io.curvefs.cli.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.PointInTime;
 import io.curvefs.cli.support.TimeFormat;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -14,7 +14,7 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Instant;
@@ -52,14 +52,14 @@ public final class TrashCommand {
     return ByteString.copyFrom(FileNameCodec.bytes(path));
   }
 
-  private static TrashTree tree(MetaClient meta) throws IOException {
+  private static TrashPathFinder tree(MetaClient meta) throws IOException {
     String name = meta.fileSystem().getName();
     if (meta.fileSystem().getTrashSeconds() == 0) {
       throw new IOException(
           "'%s' has no trash: 'curvefs fs set %s --trash 7d' enables it for future deletions"
               .formatted(name, name));
     }
-    return new TrashTree(new NamespaceClient(meta, MetaOptions.DEFAULTS));
+    return new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS));
   }
 
   private static String formatTotals(TrashTotals totals) {
@@ -74,7 +74,7 @@ public final class TrashCommand {
         "A deleted directory's size includes everything deleted inside it; list its path"
             + " to see those entries."
       })
-  static final class ListTrashCommand extends FileSystemCommand {
+  static final class ListTrashCommand extends FileSystemArgumentCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -92,7 +92,7 @@ public final class TrashCommand {
     public Integer call() throws IOException {
       try (MetaClient meta = connect(name, "curvefs trash list")) {
         long retentionMillis = 1000L * meta.fileSystem().getTrashSeconds();
-        TrashTree tree = tree(meta);
+        TrashPathFinder tree = tree(meta);
         if (!json) {
           System.out.printf(
               "%-19s  %-19s %11s %9s  %s%n", "REMOVED", "KEPT UNTIL", "SIZE", "FILES", "PATH");
@@ -112,14 +112,15 @@ public final class TrashCommand {
       return 0;
     }
 
-    private void showAll(TrashTree tree, List<TrashEntry> same, long retentionMillis)
+    private void showAll(TrashPathFinder tree, List<TrashEntry> same, long retentionMillis)
         throws IOException {
       for (TrashEntry removed : same) {
         show(tree, removed, retentionMillis);
       }
     }
 
-    private void show(TrashTree tree, TrashEntry removed, long retentionMillis) throws IOException {
+    private void show(TrashPathFinder tree, TrashEntry removed, long retentionMillis)
+        throws IOException {
       TrashTotals totals = tree.totals(removed);
       Instant time = removed.deleted();
       Instant until = time.plusMillis(retentionMillis);
@@ -163,7 +164,7 @@ public final class TrashCommand {
         "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
             + " /notes exists"
       })
-  static final class RestoreTrashCommand extends FileSystemCommand {
+  static final class RestoreTrashCommand extends FileSystemArgumentCommand {
     @Parameters(
         index = "1",
         arity = "1..*",
@@ -201,7 +202,7 @@ public final class TrashCommand {
         since = PointInTime.parse("--since", sinceText, ZonedDateTime.now(ZoneId.systemDefault()));
       }
       try (MetaClient meta = connect(name, "curvefs trash restore")) {
-        TrashTree tree = tree(meta);
+        TrashPathFinder tree = tree(meta);
         TrashRestorer restorer = new TrashRestorer(meta.trash(), since, this::reportFailure);
         for (String path : paths) {
           restore(tree, restorer, path);
@@ -220,7 +221,8 @@ public final class TrashCommand {
           last.earlier(), TimeFormat.LOCAL.format(last.start()));
     }
 
-    private void restore(TrashTree tree, TrashRestorer restorer, String path) throws IOException {
+    private void restore(TrashPathFinder tree, TrashRestorer restorer, String path)
+        throws IOException {
       InodeId directory = to == null ? null : directory(tree, to);
       List<TrashEntry> had =
           tree.at(bytes(path)).stream()
@@ -257,15 +259,15 @@ public final class TrashCommand {
       }
     }
 
-    private static InodeId directory(TrashTree tree, String path) throws IOException {
+    private static InodeId directory(TrashPathFinder tree, String path) throws IOException {
       try {
         return tree.directory(bytes(path));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new IOException("--to " + path + ": " + e.getMessage(), e);
       }
     }
 
-    private void reportFailure(TrashEntry removed, StatusException reason) {
+    private void reportFailure(TrashEntry removed, ErrorCodeException reason) {
       failures++;
       System.err.println(
           "curvefs: "
@@ -278,7 +280,7 @@ public final class TrashCommand {
   }
 
   @Command(name = "empty", description = "Permanently delete the trash at or below a path.")
-  static final class EmptyTrashCommand extends FileSystemCommand {
+  static final class EmptyTrashCommand extends FileSystemArgumentCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -295,14 +297,14 @@ public final class TrashCommand {
 
     @Override
     public Integer call() throws IOException {
-      long age = olderThan == null ? 0 : 1000L * TimeSpan.seconds("--older-than", olderThan);
+      long age = olderThan == null ? 0 : 1000L * DurationFormat.seconds("--older-than", olderThan);
       try (MetaClient meta = connect(name, "curvefs trash empty")) {
-        TrashTree tree = tree(meta);
+        TrashPathFinder tree = tree(meta);
         TrashPurger emptier =
             new TrashPurger(
                 meta.trash(),
                 olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age);
-        TrashTree.SameNameVisitor purge =
+        TrashPathFinder.SameNameVisitor purge =
             same -> {
               for (TrashEntry removed : same) {
                 tree.visitRecursively(removed, emptier::add);

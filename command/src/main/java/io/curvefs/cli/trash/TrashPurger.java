@@ -1,8 +1,8 @@
 package io.curvefs.cli.trash;
 
 import io.curvefs.client.meta.TrashClient;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Inode;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -13,7 +13,7 @@ import java.util.Map;
 public final class TrashPurger {
   private final TrashClient trash;
   private final long until;
-  private final Map<GroupId, List<Inode>> waiting = new HashMap<>();
+  private final Map<RaftGroupId, List<Inode>> waiting = new HashMap<>();
   private TrashTotals purged = TrashTotals.NONE;
 
   /**
@@ -26,7 +26,7 @@ public final class TrashPurger {
     this.until = until;
   }
 
-  public void add(TrashEntry removed) throws StatusException {
+  public void add(TrashEntry removed) throws ErrorCodeException {
     if (removed.inode().getTrashed().getTime() <= until) {
       List<Inode> some =
           waiting.computeIfAbsent(trash.groupOf(removed.id()), group -> new ArrayList<>());
@@ -40,7 +40,7 @@ public final class TrashPurger {
   }
 
   /** Purges the remaining batches, and returns the totals of all purged entries. */
-  public TrashTotals finish() throws StatusException {
+  public TrashTotals finish() throws ErrorCodeException {
     for (List<Inode> some : waiting.values()) {
       if (!some.isEmpty()) {
         trash.empty(some);

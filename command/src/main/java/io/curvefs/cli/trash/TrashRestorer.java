@@ -2,9 +2,9 @@ package io.curvefs.cli.trash;
 
 import io.curvefs.client.meta.TrashClient;
 import io.curvefs.client.meta.TrashEntryIterator;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Inode;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -20,7 +20,7 @@ import java.util.function.BiConsumer;
  */
 public final class TrashRestorer {
   private final TrashClient trash;
-  private final BiConsumer<TrashEntry, StatusException> onFailure;
+  private final BiConsumer<TrashEntry, ErrorCodeException> onFailure;
   private final Instant since;
   private final DeletionTimes times = new DeletionTimes();
   private TrashTotals restored = TrashTotals.NONE;
@@ -33,7 +33,7 @@ public final class TrashRestorer {
    *     name is taken, ENOENT if it is no longer in the trash, ESTALE if the directory is gone
    */
   public TrashRestorer(
-      TrashClient trash, Instant since, BiConsumer<TrashEntry, StatusException> onFailure) {
+      TrashClient trash, Instant since, BiConsumer<TrashEntry, ErrorCodeException> onFailure) {
     this.since = since;
     this.trash = trash;
     this.onFailure = onFailure;
@@ -50,7 +50,7 @@ public final class TrashRestorer {
   }
 
   /** Restores an entry under its original name in the given directory. */
-  public void restore(TrashEntry removed, InodeId directory) throws StatusException {
+  public void restore(TrashEntry removed, InodeId directory) throws ErrorCodeException {
     restoreContents(restore(directory, List.of(removed)));
   }
 
@@ -60,7 +60,7 @@ public final class TrashRestorer {
    * @return the restored entries
    */
   private List<TrashEntry> restore(InodeId directory, List<TrashEntry> some)
-      throws StatusException {
+      throws ErrorCodeException {
     try {
       trash.restore(directory, some.stream().map(TrashEntry::id).toList());
       for (TrashEntry removed : some) {
@@ -68,7 +68,7 @@ public final class TrashRestorer {
         times.add(removed.deleted());
       }
       return some;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       switch (e.errorCode()) {
         case EEXIST, ENOENT, ESTALE -> {}
         default -> throw e;
@@ -84,7 +84,7 @@ public final class TrashRestorer {
     return back;
   }
 
-  private void restoreContents(List<TrashEntry> back) throws StatusException {
+  private void restoreContents(List<TrashEntry> back) throws ErrorCodeException {
     for (TrashEntry removed : back) {
       if (removed.isDirectory()) {
         restoreContents(removed);
@@ -96,8 +96,8 @@ public final class TrashRestorer {
    * Restores a directory's contents. Of several entries with the same name, the most recently
    * deleted one is restored.
    */
-  private void restoreContents(TrashEntry directory) throws StatusException {
-    Map<GroupId, List<TrashEntry>> waiting = new HashMap<>();
+  private void restoreContents(TrashEntry directory) throws ErrorCodeException {
+    Map<RaftGroupId, List<TrashEntry>> waiting = new HashMap<>();
     List<TrashEntry> subdirectories = new ArrayList<>();
     TrashEntryIterator names = trash.names(directory.id());
     for (List<Inode> same = names.next(); !same.isEmpty(); same = names.next()) {
@@ -122,7 +122,7 @@ public final class TrashRestorer {
 
   private void restoreIn(
       TrashEntry directory, List<TrashEntry> some, List<TrashEntry> subdirectories)
-      throws StatusException {
+      throws ErrorCodeException {
     restore(directory.id(), some).stream()
         .filter(TrashEntry::isDirectory)
         .forEach(subdirectories::add);

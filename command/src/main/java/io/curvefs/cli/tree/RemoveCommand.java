@@ -1,9 +1,9 @@
 package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.FileErrorMessages;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
@@ -89,7 +89,7 @@ public final class RemoveCommand implements Callable<Integer> {
         remove(path);
       } catch (IOException e) {
         totals = totals.plusError();
-        String message = String.valueOf(FileErrorMessages.withReason(e).getMessage());
+        String message = String.valueOf(NioExceptionMessages.withReason(e).getMessage());
         report(
             path, message.startsWith(path + ": ") ? message.substring(path.length() + 2) : message);
       }

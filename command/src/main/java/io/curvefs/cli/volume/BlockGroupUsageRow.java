@@ -20,7 +20,7 @@ record BlockGroupUsageRow(
     int reserved,
     int quarantined,
     int largestFree,
-    BlockGroupUsageMap map) {
+    BlockGroupUsageBar map) {
   /**
    * Converts one Raft group's usage report.
    *
@@ -34,7 +34,7 @@ record BlockGroupUsageRow(
         usage.getReserved(),
         usage.getQuarantined(),
         usage.getLargestFree(),
-        BlockGroupUsageMap.of(usage));
+        BlockGroupUsageBar.of(usage));
   }
 
   /**

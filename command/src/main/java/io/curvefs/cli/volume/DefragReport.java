@@ -1,8 +1,8 @@
 package io.curvefs.cli.volume;
 
+import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeSpan;
 import io.curvefs.cli.volume.defrag.DefragResult;
 import io.curvefs.cli.volume.defrag.FragmentationTotals;
 import io.curvefs.client.text.ByteSize;
@@ -96,7 +96,8 @@ final class DefragReport {
     return rate == 0
         ? "0 B/s" + more
         : "%s/s, %s left%s"
-            .formatted(ByteSize.text(rate), TimeSpan.formatRunTime((long) (left / rate)), more);
+            .formatted(
+                ByteSize.text(rate), DurationFormat.formatRunTime((long) (left / rate)), more);
   }
 
   /**
@@ -129,7 +130,7 @@ final class DefragReport {
         skipped,
         failed,
         ByteSize.text((double) bytesCopied),
-        TimeSpan.formatRunTime((long) (nanos / NANOS)));
+        DurationFormat.formatRunTime((long) (nanos / NANOS)));
     reasons.forEach((reason, files) -> System.out.printf("skipped %d: %s%n", files, reason));
     System.out.println("before: " + text(before));
     System.out.println("after:  " + text(now));

@@ -1,7 +1,7 @@
 package io.curvefs.cli.volume;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -44,7 +44,7 @@ public final class VolumeCommand {
   private VolumeCommand() {}
 
   @Command(name = "list", description = "List the volumes of a file system.")
-  static final class ListVolumes extends FileSystemCommand {
+  static final class ListVolumes extends FileSystemArgumentCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -89,7 +89,7 @@ public final class VolumeCommand {
             + " an unreachable volume is lost, with EIO.",
         "A volume cannot be removed again, except by deleting the file system."
       })
-  static final class AddVolumes extends FileSystemCommand {
+  static final class AddVolumes extends FileSystemArgumentCommand {
     @Parameters(index = "1", paramLabel = "URI[,URI...]", split = ",", description = URI_HELP)
     private List<String> uris;
 
@@ -123,7 +123,7 @@ public final class VolumeCommand {
         "Mounts use the new space within seconds; data written past the end that a host"
             + " sees is lost, with EIO."
       })
-  static final class ExpandVolumes extends FileSystemCommand {
+  static final class ExpandVolumes extends FileSystemArgumentCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -145,7 +145,7 @@ public final class VolumeCommand {
         "Change a volume's URI after its server's address or password has changed.",
         "No data is copied; the volume must already be at the new URI."
       })
-  static final class SetVolumeUri extends FileSystemCommand {
+  static final class SetVolumeUri extends FileSystemArgumentCommand {
     @Parameters(
         index = "1",
         paramLabel = "NUMBER",

@@ -1,7 +1,7 @@
 package io.curvefs.cli.volume;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.cli.volume.defrag.DefragListener;
@@ -40,7 +40,7 @@ import picocli.CommandLine.Option;
       "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  move at most"
           + " 100 MiB per second"
     })
-final class VolumeDefragCommand extends FileSystemCommand {
+final class VolumeDefragCommand extends FileSystemArgumentCommand {
   @Option(names = "--plan", description = "Show what would be moved; change nothing.")
   private boolean plan;
 

@@ -6,7 +6,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
@@ -69,7 +69,7 @@ public final class VolumeProvisioner {
    * @return a message that describes the result
    */
   public static String create(
-      AdminClient client, CreateFsRequest.Builder request, VolumeCreateOptions given)
+      AdminClient client, CreateFsRequest.Builder request, VolumeFsCreateOptions given)
       throws IOException {
     List<String> uris = given.uris;
     String name = request.getName();
@@ -81,7 +81,7 @@ public final class VolumeProvisioner {
     }
     long uuidPrefix = uuidPrefix(client, name);
     UUID uuid = new UUID(uuidPrefix, UUID.randomUUID().getLeastSignificantBits());
-    try (VolumePreparer devices = VolumePreparer.open(uris)) {
+    try (VolumeDeviceFormatter devices = VolumeDeviceFormatter.open(uris)) {
       int usual = quarantineSeconds(uris);
       int quarantine =
           given.quarantineSeconds == null
@@ -143,7 +143,7 @@ public final class VolumeProvisioner {
         .map(Volume::getUri)
         .toList()
         .equals(uris)) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.NAME_TAKEN,
           "file system '"
               + existing.getName()
@@ -177,7 +177,7 @@ public final class VolumeProvisioner {
   private static @Nullable FileSystem find(AdminClient client, String name) throws IOException {
     try {
       return client.route(name, TIMEOUT).getFileSystem();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM) {
         return null;
       }
@@ -200,10 +200,11 @@ public final class VolumeProvisioner {
    * registered the volumes.
    */
   private static void withRollback(
-      AdminClient client, VolumePreparer devices, FormatAndRegisterStep work) throws IOException {
+      AdminClient client, VolumeDeviceFormatter devices, FormatAndRegisterStep work)
+      throws IOException {
     try {
       work.run();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       switch (e.errorCode()) {
         case BUSY, TIMED_OUT, UNREACHABLE, NOT_LEADER, INTERNAL ->
             throw new IOException(
@@ -221,7 +222,7 @@ public final class VolumeProvisioner {
     }
   }
 
-  private static void rollBack(AdminClient client, VolumePreparer devices) {
+  private static void rollBack(AdminClient client, VolumeDeviceFormatter devices) {
     try {
       devices.rollBack(all(client));
     } catch (IOException e) {
@@ -272,7 +273,7 @@ public final class VolumeProvisioner {
             header.fileSystem().equals(uuid)
                 && before.stream()
                     .noneMatch(volume -> volume.getUuid().equals(header.volume().toString()));
-    try (VolumePreparer devices = VolumePreparer.open(wanted)) {
+    try (VolumeDeviceFormatter devices = VolumeDeviceFormatter.open(wanted)) {
       devices.awaitOthers();
       FileSystem now = client.route(name, TIMEOUT).getFileSystem();
       if (!now.getVolumeStorage().getVolumesList().equals(before)) {
@@ -413,7 +414,7 @@ public final class VolumeProvisioner {
           VolumeHeaderOperations.wipe(device);
         }
       } catch (IOException | IllegalArgumentException e) {
-        System.err.println("curvefs: " + VolumePreparer.manualWipeAdvice(name, e));
+        System.err.println("curvefs: " + VolumeDeviceFormatter.manualWipeAdvice(name, e));
         all = false;
       }
     }

@@ -3,7 +3,7 @@ package io.curvefs.cli.volume;
 import static io.curvefs.cli.volume.PoolSetUsage.text;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.FileSystemCommand;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.proto.Volume;
@@ -28,7 +28,7 @@ import picocli.CommandLine.Option;
       "A block group is 128 MiB of a volume; it is either assigned to one Raft group"
           + " or unassigned."
     })
-final class VolumeUsageCommand extends FileSystemCommand {
+final class VolumeUsageCommand extends FileSystemArgumentCommand {
   @Option(names = "--groups", description = "Also show the usage of each block group.")
   private boolean groups;
 
@@ -44,7 +44,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
     List<PoolSetUsage> sums;
     SortedMap<Long, BlockGroupUsageRow> lines = new TreeMap<>();
     try (AdminClient client = connect()) {
-      VolumeSpaceClient space = VolumeSpaceClient.of(client, name);
+      VolumeUsageClient space = VolumeUsageClient.of(client, name);
       volumes = space.volumes();
       sums = space.sums();
       if (groups || map) {
@@ -129,7 +129,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
 
   /** Renders the block groups in address order, with one line for each run of unassigned ones. */
   static List<String> printMap(List<Volume> volumes, SortedMap<Long, BlockGroupUsageRow> lines) {
-    List<String> picture = new ArrayList<>(List.of("", BlockGroupUsageMap.LEGEND));
+    List<String> picture = new ArrayList<>(List.of("", BlockGroupUsageBar.LEGEND));
     for (Volume volume : volumes) {
       long groups =
           (volume.getBlocks() + VolumeLayout.GROUP_BLOCKS - 1) / VolumeLayout.GROUP_BLOCKS;

@@ -14,18 +14,18 @@ import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
 import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.dump.DumpCommand;
-import io.curvefs.cli.dump.LoadCommand;
+import io.curvefs.cli.dump.LoadDumpCommand;
 import io.curvefs.cli.fs.FsCommand;
 import io.curvefs.cli.inspect.InfoCommand;
-import io.curvefs.cli.inspect.SummaryCommand;
+import io.curvefs.cli.inspect.TreeSizeSummaryCommand;
 import io.curvefs.cli.mount.MountCommand;
 import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.cli.profile.ProfileCommand;
 import io.curvefs.cli.quickstart.QuickstartCommand;
-import io.curvefs.cli.quickstart.StopCommand;
+import io.curvefs.cli.quickstart.QuickstartStopCommand;
 import io.curvefs.cli.quota.QuotaCommand;
+import io.curvefs.cli.server.EmbeddedS3ServerCommand;
 import io.curvefs.cli.server.MetaServerCommand;
-import io.curvefs.cli.server.S3Command;
 import io.curvefs.cli.stats.StatsCommand;
 import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.cli.trash.TrashCommand;
@@ -41,9 +41,9 @@ import picocli.CommandLine.Command;
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       QuickstartCommand.class,
-      StopCommand.class,
+      QuickstartStopCommand.class,
       MetaServerCommand.class,
-      S3Command.class,
+      EmbeddedS3ServerCommand.class,
       FsCommand.class,
       VolumeCommand.class,
       TrashCommand.class,
@@ -52,12 +52,12 @@ import picocli.CommandLine.Command;
       CloneCommand.class,
       RemoveCommand.class,
       InfoCommand.class,
-      SummaryCommand.class,
+      TreeSizeSummaryCommand.class,
       FsckCommand.class,
       GcCommand.class,
       CompactCommand.class,
       DumpCommand.class,
-      LoadCommand.class,
+      LoadDumpCommand.class,
       ClusterCommand.class,
       ClientsCommand.class,
       BalanceCommand.class,

@@ -3,7 +3,7 @@ package io.curvefs.cli.cache;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.memcached.ServerCapacity;
+import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -12,7 +12,13 @@ import org.junit.jupiter.api.Test;
 class CacheClusterCommandTest {
   private static MemcachedProbe.ProbeResult server(int port, long itemBytesMax) {
     return new MemcachedProbe.ProbeResult(
-        new HostPort("10.0.0.1", port), "1.6.18", 0, 0, ServerCapacity.NONE, itemBytesMax, null);
+        new HostPort("10.0.0.1", port),
+        "1.6.18",
+        0,
+        0,
+        MemcachedServerCapacity.NONE,
+        itemBytesMax,
+        null);
   }
 
   @Test

@@ -6,7 +6,7 @@ import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -16,7 +16,7 @@ class RecentWarmupRateTest {
   private static WarmupJobStatus job(int seconds, long bytesDone) {
     return new WarmupJobStatus(
         1,
-        WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTarget.DISK),
+        WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTierSelection.DISK),
         WarmupJobState.RUNNING,
         0,
         0,

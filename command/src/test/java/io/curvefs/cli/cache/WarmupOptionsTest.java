@@ -8,7 +8,7 @@ import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTarget;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -34,7 +34,7 @@ class WarmupOptionsTest {
     WarmupJobStatus broken =
         new WarmupJobStatus(
             7,
-            WarmupJobRequest.of(WarmupJobKind.CHECK, "/", WarmupTarget.BOTH),
+            WarmupJobRequest.of(WarmupJobKind.CHECK, "/", WarmupTierSelection.BOTH),
             WarmupJobState.BROKEN,
             0,
             0,

@@ -14,13 +14,13 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
-import io.curvefs.objectstore.JournalClaim;
-import io.curvefs.objectstore.JournalClaimingStore;
+import io.curvefs.objectstore.JournalClaimMarker;
+import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -257,7 +257,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
             meddled(
                 (group, request) -> {
                   if (group == 3 && step.test(request)) {
-                    throw new StatusException(refusal);
+                    throw new ErrorCodeException(refusal);
                   }
                 });
         assertThatThrownBy(() -> delete(failing))
@@ -297,7 +297,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
         fileSystem,
         MetaOptions.DEFAULTS,
         32 << 20,
-        bucket -> new JournalClaimingStore(bucket, uuid, "/var/journal", isDrained::get),
+        bucket -> new JournalClaimingObjectStore(bucket, uuid, "/var/journal", isDrained::get),
         segments,
         DAY);
   }
@@ -339,12 +339,12 @@ class LeakedObjectSweepTest extends InspectionFixture {
   @Test
   void objects_of_a_journal_that_is_said_to_be_lost_go_with_its_claim() throws IOException {
     crashWithJournal(random(1, 5000));
-    String journal = JournalClaim.all(store, uuid).get(0).journal();
+    String journal = JournalClaimMarker.all(store, uuid).get(0).journal();
     assertThatThrownBy(() -> delete(reads, "0123")).hasMessageContaining("no journal 0123");
 
     assertThat(delete(reads, journal).deleted()).isEqualTo(1);
     assertThat(stored()).isEmpty();
-    assertThat(JournalClaim.all(store, uuid)).isEmpty();
+    assertThat(JournalClaimMarker.all(store, uuid)).isEmpty();
   }
 
   @Test
@@ -367,9 +367,9 @@ class LeakedObjectSweepTest extends InspectionFixture {
   /** By the time chunks are scanned it has left the garbage, for a row that the scan has passed. */
   @Test
   void what_a_leader_has_announced_for_a_compaction_stays() throws IOException {
-    long slice = SliceId.of(new GroupId(1), 5, 5).value();
+    long slice = SliceId.of(new RaftGroupId(1), 5, 5).value();
     String announced = put(ObjectKeys.block(uuid, slice, 0, 100), 100);
-    put(ObjectKeys.block(uuid, SliceId.of(new GroupId(1), 6, 5).value(), 0, 100), 100);
+    put(ObjectKeys.block(uuid, SliceId.of(new RaftGroupId(1), 6, 5).value(), 0, 100), 100);
     age();
     AtomicBoolean isInUse = new AtomicBoolean();
 
@@ -407,7 +407,9 @@ class LeakedObjectSweepTest extends InspectionFixture {
                         reads, store, all, (key, bytes) -> {}, TaskProgressListener.NONE);
                 sweep.run(Instant.now());
                 found +=
-                    new BucketCheck(reads, store, true, TaskProgressListener.NONE).run().damaged();
+                    new ObjectIntegrityCheck(reads, store, true, TaskProgressListener.NONE)
+                        .run()
+                        .damaged();
               } while (!isOver.get());
               return found;
             });

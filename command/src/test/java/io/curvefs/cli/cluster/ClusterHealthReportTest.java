@@ -2,9 +2,9 @@ package io.curvefs.cli.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
-import io.curvefs.cli.cluster.ClusterStatusView.PeerConnectivity;
-import io.curvefs.cli.cluster.ClusterStatusView.ServerHealthState;
+import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
+import io.curvefs.cli.cluster.ReportedClusterStatus.PeerConnectivity;
+import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
@@ -91,7 +91,7 @@ class ClusterHealthReportTest {
   private List<String> lines(@Nullable String problem) {
     ClusterHealthReport verdict =
         new ClusterHealthReport(
-            new ClusterStatusView(servers, routing.build(), balance.build(), problem),
+            new ReportedClusterStatus(servers, routing.build(), balance.build(), problem),
             Instant.ofEpochSecond(10_000));
     assertThat(verdict.isHealthy()).isEqualTo(verdict.lines().get(0).startsWith("healthy"));
     return verdict.lines();

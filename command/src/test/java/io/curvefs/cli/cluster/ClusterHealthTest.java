@@ -8,7 +8,7 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.cli.inspect.InspectionFixture.Said;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -94,7 +94,7 @@ class ClusterHealthTest {
               8 << 20,
               8 << 20,
               new RaftSettings(800, 3600, 0, 5_000),
-              AccessConfig.OPEN);
+              ClusterKeyConfig.OPEN);
       servers.put(
           peer.getKey(), MetaServer.start(config, new SimpleMeterRegistry(), message -> {}));
     }

@@ -2,7 +2,7 @@ package io.curvefs.cli.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.cluster.ClusterStatusView.MetaserverStatus;
+import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;
@@ -22,7 +22,7 @@ class ClusterStatusFormatterTest {
         7,
         answers ? 3.0 * (1L << 30) : null,
         told,
-        ClusterStatusView.PeerConnectivity.GOOD);
+        ReportedClusterStatus.PeerConnectivity.GOOD);
   }
 
   private static ServerBalance.Builder told() {

@@ -7,7 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
@@ -68,7 +68,7 @@ class DumpFormatTest {
           "0200000001000600ffffffff020004000900000004000400ffffffff10000400ffffffff20000000ffffffff");
 
   private static final long SLICE = SliceId.of(new SessionId(90), 1).value();
-  private static final long COMPACTED = SliceId.of(new GroupId(3), 1 << 17, 1234).value();
+  private static final long COMPACTED = SliceId.of(new RaftGroupId(3), 1 << 17, 1234).value();
 
   private static final DumpEntry.InodeEntry ROOT = node("/", inode(FileType.DIRECTORY));
 
@@ -197,7 +197,7 @@ class DumpFormatTest {
                 node("/c", file),
                 clone)));
 
-    DumpedObjects objects = DumpFile.check("it", dump, lines -> {}).objects();
+    DumpObjectReferences objects = DumpFile.check("it", dump, lines -> {}).objects();
 
     assertThat(List.of(alone, original, clone).stream().map(objects::areShared))
         .containsExactly(false, true, true);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.AdminCommand;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.cli.Curvefs;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -100,7 +100,7 @@ public abstract class InspectionFixture {
     reads = new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem));
   }
 
-  private static final class Connecting extends AdminCommand {
+  private static final class Connecting extends MetaServerRequestCommand {
     Connecting() {
       new CommandLine(this).parseArgs("--meta", servers());
     }
@@ -189,9 +189,9 @@ public abstract class InspectionFixture {
   /** The same with other answers. */
   protected UncachedMetadataReader meddled(
       Meddler meddler, BiFunction<ReadRequest.Builder, ReadReply, ReadReply> answers) {
-    RaftGroupReader real = reads.reader();
+    FileSystemMetadataClient real = reads.reader();
     return new UncachedMetadataReader(
-        new RaftGroupReader() {
+        new FileSystemMetadataClient() {
           @Override
           public Routing routing() {
             return real.routing();

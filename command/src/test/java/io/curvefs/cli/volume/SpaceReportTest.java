@@ -3,9 +3,9 @@ package io.curvefs.cli.volume;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.check.LoanCheckResult;
-import io.curvefs.cli.check.SpaceCheckResult;
-import io.curvefs.cli.volume.VolumeSpaceClient.OwnedBlockGroup;
+import io.curvefs.cli.check.BlockLoanCheckResult;
+import io.curvefs.cli.check.GroupSpaceCheckResult;
+import io.curvefs.cli.volume.VolumeUsageClient.OwnedBlockGroup;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.LoanCheck;
@@ -93,17 +93,17 @@ class SpaceReportTest {
 
   @Test
   void a_cell_is_darker_the_more_of_it_is_used_and_full_only_when_it_is() {
-    int cell = GROUP / BlockGroupUsageMap.CELLS;
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, 0)).line()).isEqualTo("·".repeat(64));
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, GROUP)).line()).isEqualTo("█".repeat(64));
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell + 1)).line()).startsWith("█░·").hasSize(64);
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, 2 * cell - 1)).line()).startsWith("█▓·");
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell / 2)).line()).startsWith("▒·");
-    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell + cell / 2)).percents())
+    int cell = GROUP / BlockGroupUsageBar.CELLS;
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, 0)).line()).isEqualTo("·".repeat(64));
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, GROUP)).line()).isEqualTo("█".repeat(64));
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, cell + 1)).line()).startsWith("█░·").hasSize(64);
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, 2 * cell - 1)).line()).startsWith("█▓·");
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, cell / 2)).line()).startsWith("▒·");
+    assertThat(BlockGroupUsageBar.of(usage(GROUP, cell + cell / 2)).percents())
         .startsWith(100, 50, 0)
         .hasSize(64);
-    assertThat(BlockGroupUsageMap.of(usage(5, 2)).line()).isEqualTo("██···");
-    assertThat(BlockGroupUsageMap.of(usage(100, 100)).line()).isEqualTo("█".repeat(64));
+    assertThat(BlockGroupUsageBar.of(usage(5, 2)).line()).isEqualTo("██···");
+    assertThat(BlockGroupUsageBar.of(usage(100, 100)).line()).isEqualTo("█".repeat(64));
   }
 
   @Test
@@ -117,7 +117,7 @@ class SpaceReportTest {
                 List.of(volume(1, "hdd", 4L * GROUP), volume(2, "hdd", 1)), lines))
         .containsExactly(
             "",
-            BlockGroupUsageMap.LEGEND,
+            BlockGroupUsageBar.LEGEND,
             "1/0          1 not in use by any Raft group",
             "1/1          " + "·".repeat(64),
             "1/2          2 not in use by any Raft group",
@@ -136,9 +136,9 @@ class SpaceReportTest {
 
   @Test
   void a_sound_group_has_no_problems() {
-    SpaceCheckResult verdict = new SpaceCheckResult(1, sound().build(), GROUP, GROUP, 0);
+    GroupSpaceCheckResult verdict = new GroupSpaceCheckResult(1, sound().build(), GROUP, GROUP, 0);
     assertThat(verdict.problems()).isEmpty();
-    assertThat(SpaceCheckResult.summary(List.of(verdict)))
+    assertThat(GroupSpaceCheckResult.summary(List.of(verdict)))
         .isEqualTo(
             "2 files in 3 extents: 400.0 KiB used, 40.0 KiB reserved, 4.0 KiB in quarantine;"
                 + " 128.0 MiB held by 1 Raft group");
@@ -167,13 +167,13 @@ class SpaceReportTest {
 
   @Test
   void a_block_group_that_has_not_reached_its_raft_group_or_not_as_large_is_no_problem() {
-    List<SpaceCheckResult> verdicts =
-        SpaceCheckResult.of(
+    List<GroupSpaceCheckResult> verdicts =
+        GroupSpaceCheckResult.of(
             Map.of(7, sound().build()),
             List.of(owned(7, 0, GROUP), owned(7, 1, GROUP / 2)),
             table(owned(7, 0, GROUP), owned(7, 1, GROUP), owned(7, 2, GROUP)));
     assertThat(verdicts.get(0).problems()).isEmpty();
-    assertThat(SpaceCheckResult.summary(verdicts))
+    assertThat(GroupSpaceCheckResult.summary(verdicts))
         .contains("192.0 MiB held", "192.0 MiB is in transit");
   }
 
@@ -181,8 +181,8 @@ class SpaceReportTest {
   void a_raft_group_may_hold_no_other_block_groups_than_its_own_however_many_they_are() {
     Map<Integer, SpaceCheck> checks = new TreeMap<>(Map.of(7, sound().build(), 8, sound().build()));
     SortedMap<Long, OwnedBlockGroup> given = table(owned(7, 0, GROUP), owned(8, 1, GROUP));
-    List<SpaceCheckResult> verdicts =
-        SpaceCheckResult.of(checks, List.of(owned(7, 1, GROUP), owned(8, 1, GROUP)), given);
+    List<GroupSpaceCheckResult> verdicts =
+        GroupSpaceCheckResult.of(checks, List.of(owned(7, 1, GROUP), owned(8, 1, GROUP)), given);
     assertThat(verdicts.get(0).problems())
         .singleElement()
         .asString()
@@ -199,20 +199,21 @@ class SpaceReportTest {
     LoanCheck.Builder lent = LoanCheck.newBuilder().setGroup(2).setLent(9).setLentSum(90);
     LoanCheck.Builder borrowed =
         LoanCheck.newBuilder().setGroup(1).setBorrowed(9).setBorrowedSum(90);
-    assertThat(LoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed))))
-        .isEqualTo(new LoanCheckResult(9, 0, List.of()));
+    assertThat(BlockLoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed))))
+        .isEqualTo(new BlockLoanCheckResult(9, 0, List.of()));
 
-    LoanCheckResult onTheWay = LoanCheckResult.of(Map.of(1, loan(lent), 2, sound().build()));
-    assertThat(onTheWay).isEqualTo(new LoanCheckResult(9, 9, List.of()));
+    BlockLoanCheckResult onTheWay =
+        BlockLoanCheckResult.of(Map.of(1, loan(lent), 2, sound().build()));
+    assertThat(onTheWay).isEqualTo(new BlockLoanCheckResult(9, 9, List.of()));
     assertThat(onTheWay.isSettled()).isFalse();
     assertThat(onTheWay.summary()).get().asString().contains("36.0 KiB", "in transit");
 
-    assertThat(LoanCheckResult.of(Map.of(1, sound().build(), 2, loan(borrowed))).problems())
+    assertThat(BlockLoanCheckResult.of(Map.of(1, sound().build(), 2, loan(borrowed))).problems())
         .singleElement()
         .asString()
         .contains("Raft group 2 uses 36.0 KiB of Raft group 1", "stop all writes");
     assertThat(
-            LoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed.setBorrowedSum(91))))
+            BlockLoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed.setBorrowedSum(91))))
                 .problems())
         .as("not the same blocks")
         .hasSize(1);
@@ -245,7 +246,7 @@ class SpaceReportTest {
   }
 
   private static String problem(SpaceCheck.Builder check) {
-    List<String> problems = new SpaceCheckResult(7, check.build(), GROUP, GROUP, 0).problems();
+    List<String> problems = new GroupSpaceCheckResult(7, check.build(), GROUP, GROUP, 0).problems();
     assertThat(problems).hasSize(1);
     return problems.get(0);
   }

@@ -2,7 +2,7 @@ package io.curvefs.e2e.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
@@ -44,11 +44,11 @@ class DiskCacheTest {
 
     write(reader, "written");
     awaitOnDisk(reader, 2 * FILES);
-    MountHandle.containing(reader.root()).dropMemory();
+    MountControlClient.containing(reader.root()).dropMemory();
     assertThat(gets(reader, "written")).as("of what it wrote itself").isZero();
     reader.unmount();
 
-    MountHandle.containing(writer.root()).dropMemory();
+    MountControlClient.containing(writer.root()).dropMemory();
     assertThat(gets(writer, "read") + gets(writer, "written")).as("of the other's").isZero();
     writer.unmount();
   }

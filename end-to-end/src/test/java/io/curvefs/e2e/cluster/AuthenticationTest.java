@@ -9,7 +9,7 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.runtime.rpc.ClientCredentials;
@@ -43,7 +43,7 @@ class AuthenticationTest {
   private Path token(Cluster cluster, String name, Object... options) throws IOException {
     String text =
         cluster
-            .members(LocalClusterCommands.line("token", "create", List.of(options)).toArray())
+            .members(LocalClusterArguments.line("token", "create", List.of(options)).toArray())
             .ok()
             .out();
     assertThat(text).matches("curvefs1_[-_A-Za-z0-9]+\n");

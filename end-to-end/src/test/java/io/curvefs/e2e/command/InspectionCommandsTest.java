@@ -9,7 +9,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
@@ -74,7 +74,7 @@ class InspectionCommandsTest {
 
     for (String question : List.of("info", "summary", "fsck", "gc", "compact --dry-run")) {
       assertThat(
-              json(LocalClusterCommands.line(List.of(question.split(" ")), where).toArray())
+              json(LocalClusterArguments.line(List.of(question.split(" ")), where).toArray())
                   .get("file_system")
                   .asString())
           .isEqualTo(fileSystem);
@@ -82,7 +82,7 @@ class InspectionCommandsTest {
     for (String change : List.of("gc --delete", "compact")) {
       assertThat(
               InProcessCommand.curvefs(
-                      LocalClusterCommands.line(List.of(change.split(" ")), where).toArray())
+                      LocalClusterArguments.line(List.of(change.split(" ")), where).toArray())
                   .oneLineError())
           .contains("the token is read-only");
     }
@@ -90,7 +90,7 @@ class InspectionCommandsTest {
 
   private JsonNode gc(String... more) {
     return json(
-        LocalClusterCommands.line(
+        LocalClusterArguments.line(
                 "gc", fileSystem, "--meta", cluster.addresses(), "--age", "1s", List.of(more))
             .toArray());
   }

@@ -2,7 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Mount;
@@ -50,7 +50,7 @@ class QuickstartTest {
     assertThat(Shell.bash(mount, "find . -type f | wc -l").strip()).isEqualTo("1003");
     Files.writeString(mount.resolve("mine"), "kept");
 
-    kill(MountHandle.containing(mount).pid());
+    kill(MountControlClient.containing(mount).pid());
     kill(Long.parseLong(Files.readString(data.resolve("run/metaserver.pid")).strip()));
     String second = quickstart();
     assertThat(second)

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.localcluster.LocalClusterCommands.line;
+import static io.curvefs.localcluster.LocalClusterArguments.line;
 
 import io.curvefs.e2e.fixture.Shell;
 import java.nio.file.Path;

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +12,7 @@ final class LoopbackNetwork implements Network {
 
   @Override
   public String address(String host) {
-    return LocalClusterCommands.address(ports.computeIfAbsent(host, unused -> FreePorts.pair()));
+    return LocalClusterArguments.address(ports.computeIfAbsent(host, unused -> FreePorts.pair()));
   }
 
   @Override

@@ -5,7 +5,7 @@ import static java.util.stream.Collectors.joining;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.HashMap;
@@ -50,7 +50,7 @@ final class NamespaceNetwork implements Network {
   }
 
   private static void run(Process namespace, String script) {
-    Shell.run(LocalClusterCommands.line(enter(namespace), "sh", "-ec", script).toArray()).ok();
+    Shell.run(LocalClusterArguments.line(enter(namespace), "sh", "-ec", script).toArray()).ok();
   }
 
   private synchronized Host host(String name) {

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.localcluster.LocalClusterCommands.line;
+import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static java.util.stream.Collectors.joining;
 
 import io.curvefs.e2e.fixture.Checkout;
@@ -8,7 +8,7 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.localcluster.DirectoryTrees;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -22,7 +22,7 @@ final class Testbed implements AutoCloseable {
   static final List<String> METASERVERS = List.of("meta1", "meta2", "meta3");
   static final String STORE = "store";
   private static final List<String> KEYS =
-      LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+      LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 
   private final Network network;
   private final Path directory;

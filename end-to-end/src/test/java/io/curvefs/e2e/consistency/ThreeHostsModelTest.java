@@ -12,7 +12,7 @@ import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.MountAgent;
 import io.curvefs.e2e.fixture.Storage;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -427,7 +427,7 @@ class ThreeHostsModelTest {
     return target.children.isEmpty() ? DONE : "ENOTEMPTY";
   }
 
-  private void setQuota() throws StatusException {
+  private void setQuota() throws ErrorCodeException {
     List<Node> limited = root.tree().filter(node -> node.quota != null).toList();
     Node directory =
         limited.size() > 1 + random.nextInt(5)

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -56,7 +56,7 @@ final class Workers {
     Path history = directory.resolve(name);
     histories.add(history);
     List<String> command =
-        LocalClusterCommands.line(
+        LocalClusterArguments.line(
             List.of("python3", "-IS", PROGRAM, role, host.name(), String.join(",", hosts)),
             List.of(host.mountPoint(), history, seed));
     try {

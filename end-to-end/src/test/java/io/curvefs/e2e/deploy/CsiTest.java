@@ -9,7 +9,7 @@ import io.curvefs.e2e.fixture.Kubelet;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.grpc.Status;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -54,7 +54,7 @@ class CsiTest {
 
   private static String newToken(String... options) {
     return SharedCluster.get()
-        .members(LocalClusterCommands.line("token", "create", List.of(options)).toArray())
+        .members(LocalClusterArguments.line("token", "create", List.of(options)).toArray())
         .ok()
         .out()
         .strip();
@@ -212,7 +212,7 @@ class CsiTest {
     Path classes = directory.resolve("classes");
     ProcessBuilder command =
         Checkout.process(
-            LocalClusterCommands.line(
+            LocalClusterArguments.line(
                 List.of(Checkout.CURVEFS, "csi", "--role", "controller"),
                 List.of("--endpoint", directory.resolve("csi.sock")),
                 List.of("--meta", SharedCluster.get().addresses())));

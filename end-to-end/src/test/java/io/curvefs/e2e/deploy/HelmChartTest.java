@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.MemcachedLauncher;
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -28,7 +28,7 @@ class HelmChartTest {
 
   private static Shell.Result template(Object... values) {
     return Shell.run(
-        LocalClusterCommands.line(
+        LocalClusterArguments.line(
                 "helm", "template", "curvefs", CHART, "--namespace", "curvefs", List.of(values))
             .toArray());
   }

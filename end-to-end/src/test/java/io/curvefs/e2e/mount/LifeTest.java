@@ -2,7 +2,7 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
@@ -188,20 +188,20 @@ class LifeTest {
     assertThat(here).isDirectoryContaining(file -> file.endsWith("cache"));
     assertThat(here.resolve("log")).isNotEmptyFile();
     assertThat(here.resolve("access")).isNotEmptyFile();
-    Path process = Path.of("/proc", "" + MountHandle.containing(dir).pid());
+    Path process = Path.of("/proc", "" + MountControlClient.containing(dir).pid());
     assertThat(process.resolve("cwd").toRealPath()).isEqualTo(Path.of("/"));
     assertThat(Files.readString(process.resolve("cmdline")).split("\0")).contains(dir.toString());
 
     Path link = Files.createSymbolicLink(cluster.directory().resolve("life-link"), here);
     Path links =
         Files.createSymbolicLink(cluster.directory().resolve("to-link"), link.resolve("dir"));
-    assertThat(MountHandle.containing(links).root()).isEqualTo(dir);
-    assertThat(MountHandle.containing(links.resolve("f")).root()).isEqualTo(dir);
+    assertThat(MountControlClient.containing(links).root()).isEqualTo(dir);
+    assertThat(MountControlClient.containing(links.resolve("f")).root()).isEqualTo(dir);
     Path below = Files.createDirectory(here.resolve("below"));
     Files.createSymbolicLink(cluster.directory().resolve("far"), below);
     Path upwards = cluster.directory().resolve("upwards");
     Files.createSymbolicLink(upwards, Path.of("far/../dir")); // beside where "far" leads to
-    assertThat(MountHandle.containing(upwards).root()).isEqualTo(dir);
+    assertThat(MountControlClient.containing(upwards).root()).isEqualTo(dir);
     assertThat(InProcessCommand.curvefs("warmup", "add", links).ok().out())
         .contains("cached 1 files");
     unmountBy(dir, Checkout.CURVEFS, "umount", link.resolve("dir"));
@@ -214,7 +214,8 @@ class LifeTest {
   }
 
   private static void unmountBy(Path dir, Object... command) throws IOException {
-    ProcessHandle process = ProcessHandle.of(MountHandle.containing(dir).pid()).orElseThrow();
+    ProcessHandle process =
+        ProcessHandle.of(MountControlClient.containing(dir).pid()).orElseThrow();
     Shell.run(command).ok();
     Mount.awaitEnd(process);
   }

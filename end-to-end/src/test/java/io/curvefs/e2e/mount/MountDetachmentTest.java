@@ -2,7 +2,7 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
@@ -35,7 +35,8 @@ class MountDetachmentTest {
     assertThat(said)
         .isEqualTo(
             "mount.curvefs: warning: option writeback_size has no effect without option writeback\n");
-    ProcessHandle process = ProcessHandle.of(MountHandle.containing(root).pid()).orElseThrow();
+    ProcessHandle process =
+        ProcessHandle.of(MountControlClient.containing(root).pid()).orElseThrow();
     try (DirectoryStream<Path> inUse = Files.newDirectoryStream(root)) {
       assertThat(Shell.run("ps", "-o", "sid=", "-p", process.pid()).ok().out().strip())
           .as("its session")

@@ -3,7 +3,7 @@ package io.curvefs.e2e.performance;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
@@ -197,7 +197,7 @@ class ReadRequestCountTest {
     Files.write(written.resolve("large"), content);
     Path file = seen.resolve("large"); // whose pages the kernel does not have
     InProcessCommand.curvefs("warmup", "add", file).ok();
-    MountHandle.containing(reader.root()).dropMemory();
+    MountControlClient.containing(reader.root()).dropMemory();
 
     double gets = reader.counted(GETS);
     int length = 512 << 10;
@@ -219,7 +219,7 @@ class ReadRequestCountTest {
     // The kernel runs ahead of a reader too, by 128 KiB.
     assertThat(served).isBetween(3.0 * length, 3.0 * 2 * length);
 
-    MountHandle.containing(reader.root()).dropMemory();
+    MountControlClient.containing(reader.root()).dropMemory();
     assertThat(cost(DISK_HITS, () -> assertThat(Files.readAllBytes(file)).isEqualTo(content)))
         .as("reads of the disk, of 128")
         .isLessThan(40);

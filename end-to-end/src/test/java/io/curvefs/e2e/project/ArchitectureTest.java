@@ -372,7 +372,7 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .haveNameMatching(
-              ".*client.file.object.(WriteState|PendingBlock|PendingBlocks|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|ChunkMap|DirtyBlock|DirtyBlocks)");
+              ".*client.file.object.(UncommittedFileWrites|PendingBlock|SealedBlockQueue|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|FileExtentCache|DirtyBlock|DirtyBlocks)");
 
   @ArchTest
   static final ArchRule siblingPrefetchDoesNotDependOnFileData =
@@ -486,7 +486,7 @@ class ArchitectureTest {
                                       "io.curvefs.bench"))
                               .or(
                                   nameMatching(
-                                      ".*[.](BucketAddressing|BucketCredentialOptions|BucketUpdateOptions|ConfigFile|FailedListOptions|LoadBucketOptions|VolumeCreateOptions)([$].*)?")))))
+                                      ".*[.](BucketAddressingOption|BucketCredentialOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|VolumeFsCreateOptions)([$].*)?")))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage("picocli..");

@@ -10,7 +10,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
-import io.curvefs.localcluster.LocalClusterCommands;
+import io.curvefs.localcluster.LocalClusterArguments;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -287,9 +287,9 @@ class DumpTest {
       String before = loadingMark();
       Process load =
           Checkout.process(
-                  LocalClusterCommands.line(
+                  LocalClusterArguments.line(
                       List.of(Checkout.CURVEFS, "load", "many", dump, "--meta", next.addresses()),
-                      LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY)))
+                      LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY)))
               .start();
       Await.until("its begin", SOON, () -> !List.of("", before).contains(loadingMark()));
       Shell.run("kill", "-" + signal, load.pid()).ok();
@@ -333,14 +333,14 @@ class DumpTest {
 
   private static Shell.Result run(Cluster cluster, Object... command) {
     return InProcessCommand.curvefs(
-        LocalClusterCommands.line(List.of(command), "--meta", cluster.addresses()).toArray());
+        LocalClusterArguments.line(List.of(command), "--meta", cluster.addresses()).toArray());
   }
 
   private static Shell.Result load(Cluster cluster, Object... arguments) {
-    List<String> keys = LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+    List<String> keys = LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
     return run(
         cluster,
-        LocalClusterCommands.line("load", LocalClusterCommands.line(arguments), keys).toArray());
+        LocalClusterArguments.line("load", LocalClusterArguments.line(arguments), keys).toArray());
   }
 
   private static void delete(Cluster cluster, String name) {

@@ -1,11 +1,11 @@
 package io.curvefs.client.file;
 
-import io.curvefs.cache.LocalFileCopy;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.CachedPlainFile;
+import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
@@ -21,7 +21,7 @@ public interface FileIo {
   void opened(NamespaceClient.OpenedInode opened);
 
   /** Creates a tracker for one reader's access pattern, which drives read-ahead. */
-  ReadStream stream(long readAheadBytesMax);
+  ReadPatternTracker stream(long readAheadBytesMax);
 
   /**
    * Reads into dst until it is full or the file ends.
@@ -29,15 +29,16 @@ public interface FileIo {
    * @param attributes the attributes as this mount sees them
    * @return the bytes read; 0 at the end of the file
    */
-  int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
+  int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException;
 
   /**
    * Like {@link #read}, but without a copy. Returns null unless the whole range is cached in memory
    * in one piece; the caller then reads it.
    */
-  default @Nullable PagedRange borrow(
-      ReadStream stream, long offset, int length, Attributes attributes) throws IOException {
+  default @Nullable PagedBytesRange borrow(
+      ReadPatternTracker stream, long offset, int length, Attributes attributes)
+      throws IOException {
     return null;
   }
 
@@ -47,7 +48,7 @@ public interface FileIo {
    *
    * @param attributes the attributes as this mount sees them
    */
-  default @Nullable LocalFileCopy localCopy(Attributes attributes) {
+  default @Nullable CachedPlainFile localCopy(Attributes attributes) {
     return null;
   }
 
@@ -145,14 +146,14 @@ public interface FileIo {
    * Returns the attributes as this mount sees them. The uncommitted state is captured before the
    * committed attributes are fetched, so a concurrent commit appears in at least one of the two.
    */
-  Attributes withUncommitted(AttributeSource committed) throws StatusException;
+  Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException;
 
   /** How often dirty data of this file was dropped. */
   long failures();
 
   /** The error for a writer whose file has had dirty data dropped. */
-  static StatusException dataDropped(InodeId inode) {
-    return new StatusException(
+  static ErrorCodeException dataDropped(InodeId inode) {
+    return new ErrorCodeException(
         ErrorCode.EIO,
         "data written to inode " + inode + " was dropped (the log has the cause): open it again");
   }
@@ -160,6 +161,6 @@ public interface FileIo {
   /** Supplies a file's attributes. */
   @FunctionalInterface
   interface AttributeSource {
-    Attributes get() throws StatusException;
+    Attributes get() throws ErrorCodeException;
   }
 }

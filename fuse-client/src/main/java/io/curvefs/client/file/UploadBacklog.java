@@ -8,7 +8,7 @@ public interface UploadBacklog {
   UploadBacklog NONE = new UploadBacklog() {};
 
   /** Returns the size of the backlog; empty if this mount never has one. */
-  default Optional<WriteBackUsage> staged() {
+  default Optional<WriteBackBacklogStats> staged() {
     return Optional.empty();
   }
 

@@ -3,9 +3,9 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.GetContents;
 import io.curvefs.proto.InodeContents;
@@ -46,7 +46,7 @@ public final class BatchClient {
 
   private final MetaClient meta;
   private final NamespaceMutator mutator;
-  private final Map<GroupId, Semaphore> inFlight = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, Semaphore> inFlight = new ConcurrentHashMap<>();
 
   BatchClient(MetaClient meta, NamespaceMutator mutator) {
     this.meta = meta;
@@ -57,10 +57,10 @@ public final class BatchClient {
    * Creates all entries of a batch, or none. Does not enforce quotas.
    *
    * @return the id of the first entry, which the others follow consecutively; null if there is none
-   * @throws StatusException EEXIST if any name is taken
+   * @throws ErrorCodeException EEXIST if any name is taken
    */
   @CanIgnoreReturnValue
-  public @Nullable InodeId create(CreateBatch batch) throws StatusException {
+  public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
     MutationSender.MutationResult changed = null;
     try {
       changed =
@@ -72,8 +72,8 @@ public final class BatchClient {
   }
 
   /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
-  public void share(List<ShareChunks> files) throws StatusException {
-    Map<GroupId, ShareFiles.Builder> byGroup = new HashMap<>();
+  public void share(List<ShareChunks> files) throws ErrorCodeException {
+    Map<RaftGroupId, ShareFiles.Builder> byGroup = new HashMap<>();
     for (ShareChunks file : files) {
       byGroup
           .computeIfAbsent(meta.groupOf(new InodeId(file.getInode())), g -> ShareFiles.newBuilder())
@@ -89,7 +89,7 @@ public final class BatchClient {
   /** Sends a batch once its group has few enough in flight. Each wait ends with a request. */
   @CanIgnoreReturnValue
   MutationSender.MutationResult send(InodeId where, MutateRequest.Builder request)
-      throws StatusException {
+      throws ErrorCodeException {
     Semaphore permits =
         inFlight.computeIfAbsent(
             meta.groupOf(where), group -> new Semaphore(IN_FLIGHT_PER_GROUP, true));
@@ -104,16 +104,16 @@ public final class BatchClient {
   /**
    * Lists the entries after a name. Those in the directory's group come with their inodes.
    *
-   * @throws StatusException ENOENT if the directory no longer exists
+   * @throws ErrorCodeException ENOENT if the directory no longer exists
    */
-  public ReadReply list(InodeId directory, ByteString after, int max) throws StatusException {
+  public ReadReply list(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
     return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list));
   }
 
   /** Like {@link #list}, without any inodes. */
-  public ReadReply names(InodeId directory, ByteString after, int max) throws StatusException {
+  public ReadReply names(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
     return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list.setNamesOnly(true)));
@@ -121,9 +121,9 @@ public final class BatchClient {
 
   /** Reads the inodes that exist with their chunks, in no particular order. */
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
-      throws StatusException {
+      throws ErrorCodeException {
     List<InodeContents> found = new ArrayList<>(ids.size());
-    for (Map.Entry<GroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+    for (Map.Entry<RaftGroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
       List<Long> left = group.getValue();
       Collections.sort(left);
       while (!left.isEmpty()) {
@@ -132,7 +132,7 @@ public final class BatchClient {
         ReadReply reply =
             meta.read(group.getKey(), ReadRequest.newBuilder().setGetContents(get), 0);
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
-          throw new StatusException(
+          throw new ErrorCodeException(
               ErrorCode.EIO,
               reply.getIdsLookedAt() + " of " + some.size() + " inodes in the response");
         }

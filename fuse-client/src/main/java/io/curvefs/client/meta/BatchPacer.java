@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -30,7 +30,7 @@ final class BatchPacer {
   }
 
   MutationSender.MutationResult send(MetaClient.RemovalCall<MutationSender.MutationResult> batch)
-      throws StatusException {
+      throws ErrorCodeException {
     if (!isUnderLoad()) {
       return observe(batch.run());
     }

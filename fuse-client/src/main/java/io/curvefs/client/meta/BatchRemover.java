@@ -2,9 +2,9 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.Inode;
@@ -49,9 +49,9 @@ public final class BatchRemover {
   }
 
   /** Reads the inodes that exist, by id, without leasing or caching them. */
-  public Map<Long, Inode> inodes(Collection<InodeId> ids) throws StatusException {
+  public Map<Long, Inode> inodes(Collection<InodeId> ids) throws ErrorCodeException {
     Map<Long, Inode> found = new HashMap<>();
-    for (Map.Entry<GroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+    for (Map.Entry<RaftGroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
       ReadRequest.Builder read =
           ReadRequest.newBuilder().setGetInodes(GetInodes.newBuilder().addAllIds(group.getValue()));
       meta.read(group.getKey(), read, 0)
@@ -64,10 +64,10 @@ public final class BatchRemover {
   /**
    * Removes files and empty directories. An entry that is already gone is no error.
    *
-   * @throws StatusException ENOTEMPTY if one of the directories has entries; ESTALE if the parent
-   *     is gone
+   * @throws ErrorCodeException ENOTEMPTY if one of the directories has entries; ESTALE if the
+   *     parent is gone
    */
-  public void remove(InodeId parent, List<NamedInode> entries) throws StatusException {
+  public void remove(InodeId parent, List<NamedInode> entries) throws ErrorCodeException {
     if (!meta.supportsBatches()) {
       for (NamedInode entry : entries) {
         removeSingly(parent, entry);
@@ -81,14 +81,14 @@ public final class BatchRemover {
     pacer.send(() -> mutator.removeEntries(parent, entries, () -> batches.send(parent, request)));
   }
 
-  private void removeSingly(InodeId parent, NamedInode entry) throws StatusException {
+  private void removeSingly(InodeId parent, NamedInode entry) throws ErrorCodeException {
     try {
       if (entry.isDirectory()) {
         mutator.removeDirectory(parent, entry.name);
       } else {
         mutator.unlink(parent, entry.name);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.MetadataCache.ListingState;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.LongSupplier;
@@ -15,7 +15,7 @@ final class CacheExpiry {
   /** The results of older listings are treated like those of single requests. */
   private static final int LISTINGS_MAX = 1 << 14;
 
-  private final HeldLeases leases;
+  private final MetadataReadLeaseTracker leases;
   private final LongSupplier nanoTime;
   private final long origin;
   private final AtomicInteger listingCount = new AtomicInteger();
@@ -24,7 +24,7 @@ final class CacheExpiry {
   private final AtomicReferenceArray<@Nullable ListingState> listings =
       new AtomicReferenceArray<>(LISTINGS_MAX);
 
-  CacheExpiry(HeldLeases leases, LongSupplier nanoTime) {
+  CacheExpiry(MetadataReadLeaseTracker leases, LongSupplier nanoTime) {
     this.leases = leases;
     this.nanoTime = nanoTime;
     this.origin = nanoTime.getAsLong();
@@ -57,7 +57,7 @@ final class CacheExpiry {
     return listing != null && listing.id == value.listing ? listing : null;
   }
 
-  /** See {@link HeldLeases#isHeld}. */
+  /** See {@link MetadataReadLeaseTracker#isHeld}. */
   boolean isHeld(int epoch) {
     return leases.isHeld(epoch);
   }

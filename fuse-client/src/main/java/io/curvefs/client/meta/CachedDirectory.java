@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.PackedMap;
 import io.curvefs.id.InodeId;
@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * the positive entries are exactly those that the pages had, plus this mount's changes since.
  * Anything that would break this resets the range to empty.
  *
- * <p>Not thread-safe: {@link DirectoryCache} synchronizes on the instance.
+ * <p>Not thread-safe: {@link DirectoryListingCache} synchronizes on the instance.
  */
 final class CachedDirectory {
   final InodeId id;
@@ -127,7 +127,8 @@ final class CachedDirectory {
    *
    * @return the growth in bytes
    */
-  int putFetched(ByteString name, CachedDentry dentry, HeldLeases.@Nullable LeaseStamp leased) {
+  int putFetched(
+      ByteString name, CachedDentry dentry, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     if (isInRange(name) && childOf(entries.get(name.toByteArray())) != dentry.child) {
       resetRange(); // either this response or the range is outdated
     }
@@ -140,7 +141,7 @@ final class CachedDirectory {
    * @return the growth in bytes
    */
   int putChanged(ByteString name, CachedDentry dentry, MutationSender.MutationResult changed) {
-    HeldLeases.LeaseStamp stamp = changed.stamp();
+    MetadataReadLeaseTracker.LeaseStamp stamp = changed.stamp();
     if (stamp != null && stamp.isInvalidated(id)) {
       resetRange(); // it may have been listed after a later change by another mount
     }
@@ -148,7 +149,8 @@ final class CachedDirectory {
     return put(name, dentry, changed.leasedEntries(id));
   }
 
-  private int put(ByteString name, CachedDentry dentry, HeldLeases.@Nullable LeaseStamp leased) {
+  private int put(
+      ByteString name, CachedDentry dentry, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     setLease(dentry, leased);
     if (dentry.child == 0 && (isLeasedInRange(name) || !expiry.isFresh(dentry))) {
       entries.remove(name.toByteArray());
@@ -157,7 +159,7 @@ final class CachedDirectory {
     return entries.put(name.toByteArray(), dentry.encode(recalls));
   }
 
-  private void setLease(CachedValue value, HeldLeases.@Nullable LeaseStamp leased) {
+  private void setLease(CachedValue value, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     value.wasLeased = leased != null;
     value.isRecalled = leased != null && leased.isInvalidated(id);
     value.epoch = leased == null ? 0 : leased.epochForEntries(id);

@@ -2,11 +2,11 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.ReadReply;
@@ -31,7 +31,7 @@ final class DirectoryReader {
 
   private final MetaClient meta;
   private final MetadataCache cache;
-  private final DirectoryCache names;
+  private final DirectoryListingCache names;
 
   /** Whether responses stay valid for a long time even without a lease. */
   private final boolean hasLongTimeouts;
@@ -62,12 +62,12 @@ final class DirectoryReader {
   }
 
   /** Whether a response stays valid long enough for prefetched data to be used. */
-  private boolean staysValid(HeldLeases.@Nullable LeaseStamp leased) {
+  private boolean staysValid(MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     return leased != null || hasLongTimeouts;
   }
 
   /** See {@link NamespaceClient#child}. */
-  InodeId child(InodeId parent, ByteString name) throws StatusException {
+  InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
     MetadataCache.ListingState slow = cache.slowListingOf(parent, name);
     if (slow != null) {
       listFrom(parent, name, slow);
@@ -83,7 +83,7 @@ final class DirectoryReader {
       return fetchChild(parent, name);
     }
     if (known.child() == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     if (!cache.hasRoom()
         && known.child().partition() == parent.partition()
@@ -114,7 +114,7 @@ final class DirectoryReader {
    * removed.
    */
   boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
-      throws StatusException {
+      throws ErrorCodeException {
     MetadataCache.LookupResult found = leased(parent, name);
     if (found != null) {
       return child.equals(found.child());
@@ -125,7 +125,7 @@ final class DirectoryReader {
     }
     try {
       return fetchChild(parent, name).equals(child);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT || e.errorCode() == ErrorCode.ESTALE) {
         return false;
       }
@@ -137,7 +137,7 @@ final class DirectoryReader {
    * See {@link NamespaceClient#fetchChild}. A full cache does not prefetch files, so the lookup
    * then also asks for the chunks that an open needs.
    */
-  InodeId fetchChild(InodeId parent, ByteString name) throws StatusException {
+  InodeId fetchChild(InodeId parent, ByteString name) throws ErrorCodeException {
     boolean hasRoom = cache.hasRoom();
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
@@ -145,7 +145,7 @@ final class DirectoryReader {
       MetaClient.ReadResponse answer;
       try {
         answer = meta.lookup(parent, name, cachesOpens && !hasRoom);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() == ErrorCode.ENOENT) {
           MetaClient.ReadResponse absent =
               MetaClient.ReadResponse.unleased(ReadReply.getDefaultInstance());
@@ -161,7 +161,7 @@ final class DirectoryReader {
       }
       cache.putLookup(read, name, answer, requestSequence, sentAt);
       if (!exists) {
-        throw new StatusException(ErrorCode.ENOENT);
+        throw new ErrorCodeException(ErrorCode.ENOENT);
       }
       return new InodeId(answer.reply().getDentry().getChild());
     }
@@ -174,7 +174,7 @@ final class DirectoryReader {
   private void listFrom(InodeId parent, ByteString name, MetadataCache.ListingState listing) {
     try {
       list(parent, before(name), PREFETCH_ENTRIES, listing);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // The individual lookup that follows reports the error.
     }
   }
@@ -193,7 +193,7 @@ final class DirectoryReader {
    * Fetches the attributes that a listing lacked in one batch, when the first of them is needed.
    */
   private void fetchWithSiblings(InodeId wanted, MetadataCache.ListingState listing, Duration max)
-      throws StatusException {
+      throws ErrorCodeException {
     if (cache.canServeAttributes(wanted)) {
       return;
     }
@@ -218,13 +218,14 @@ final class DirectoryReader {
     }
     try {
       fetchWithSiblings(child, listing, REMOTE_ATTRIBUTES_TIMEOUT);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return null; // list the entries even if another Raft group is unresponsive
     }
     return cache.peekAttributes(child);
   }
 
-  private void prefetchPage(InodeId directory, ByteString after, int max) throws StatusException {
+  private void prefetchPage(InodeId directory, ByteString after, int max)
+      throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
       MetaClient.ReadResponse answer = listed(directory, after, max);
@@ -239,7 +240,7 @@ final class DirectoryReader {
    */
   NamespaceClient.DirectoryPage list(
       InodeId directory, ByteString after, int max, MetadataCache.ListingState listing)
-      throws StatusException {
+      throws ErrorCodeException {
     NamespaceClient.DirectoryPage known = cache.page(directory, after);
     if (known != null) {
       cache.touch(listing);
@@ -269,27 +270,27 @@ final class DirectoryReader {
    * uses it.
    */
   private MetaClient.ReadResponse listed(InodeId directory, ByteString after, int max)
-      throws StatusException {
+      throws ErrorCodeException {
     try {
       MetaClient.ReadResponse answer = meta.list(directory, after, max);
       if (answer.reply().getInodes(0).getNlink() > 0) {
         return answer;
       } // otherwise the directory is in the trash
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
     }
     cache.invalidate(directory);
     if (!isRemoved.test(directory)) {
-      throw new StatusException(ErrorCode.ESTALE);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     return MetaClient.ReadResponse.unleased(ReadReply.newBuilder().setEnd(true).build());
   }
 
   /** See {@link NamespaceClient#listWithAttributes}. */
   NamespaceClient.PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
-      throws StatusException {
+      throws ErrorCodeException {
     NamespaceClient.DirectoryPage page = cache.page(directory, after);
     if (page == null) {
       long requestSequence = cache.currentSequence();

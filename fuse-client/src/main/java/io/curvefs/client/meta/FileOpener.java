@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import io.curvefs.client.meta.MetadataCache.FirstChunks;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.ReadReply;
@@ -30,7 +30,7 @@ final class FileOpener {
   }
 
   /** See {@link NamespaceClient#openCached}. */
-  NamespaceClient.OpenedInode openCached(InodeId inode) throws StatusException {
+  NamespaceClient.OpenedInode openCached(InodeId inode) throws ErrorCodeException {
     boolean mayBeKnown = cache.canOpen(inode);
     if (!mayBeKnown && cache.hasRoom() && prefetcher.prefetchOnMiss(inode)) {
       mayBeKnown = cache.canOpen(inode);
@@ -50,13 +50,13 @@ final class FileOpener {
    *
    * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
-  NamespaceClient.OpenedInode open(InodeId inode, boolean toWrite) throws StatusException {
+  NamespaceClient.OpenedInode open(InodeId inode, boolean toWrite) throws ErrorCodeException {
     MetaClient.ReadResponse answer;
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
     try {
       answer = meta.open(inode, toWrite);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         cache.invalidate(inode);
       }
@@ -73,7 +73,7 @@ final class FileOpener {
     return new NamespaceClient.OpenedInode(attributes, chunks, sentAt);
   }
 
-  private boolean prefetch(Collection<InodeId> inodes) throws StatusException {
+  private boolean prefetch(Collection<InodeId> inodes) throws ErrorCodeException {
     return fetch(inodes, 1, new ArrayList<>());
   }
 
@@ -84,7 +84,7 @@ final class FileOpener {
    * @return whether any of them can be opened from the cache
    */
   boolean fetch(Collection<InodeId> inodes, int chunks, List<FileChunks> found)
-      throws StatusException {
+      throws ErrorCodeException {
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
     boolean isCacheable = false;

@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,7 +32,7 @@ final class InodePrefetcher {
      *
      * @return whether any of them can now be opened from the cache
      */
-    boolean files(List<InodeId> inodes) throws StatusException;
+    boolean files(List<InodeId> inodes) throws ErrorCodeException;
   }
 
   InodePrefetcher(BatchFetcher fetcher) {
@@ -66,7 +66,7 @@ final class InodePrefetcher {
       boolean isUseful = fetcher.files(adjacent);
       batchCost = isUseful ? BATCH_COST : Math.min(2 * batchCost, BATCH_COST_MAX);
       return isUseful;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return false; // the individual open that follows reports the error
     }
   }

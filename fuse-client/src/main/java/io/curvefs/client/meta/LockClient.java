@@ -1,8 +1,8 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.GetLocks;
 import io.curvefs.proto.MutateReply;
@@ -30,15 +30,15 @@ public final class LockClient {
    * @param doubt the failure that left the outcome unknown, or null if the lock was acquired
    */
   public record FirstLockResult(
-      LockClaim claim, @Nullable Attributes file, @Nullable StatusException doubt) {}
+      HeldFileLocks claim, @Nullable Attributes file, @Nullable ErrorCodeException doubt) {}
 
   /**
    * Acquires a lock on a file on which this mount holds none. The claim lasts until {@link #end}.
    *
-   * @throws StatusException EAGAIN if another owner holds a conflicting lock
+   * @throws ErrorCodeException EAGAIN if another owner holds a conflicting lock
    */
-  public FirstLockResult first(InodeId file, FileLock lock) throws StatusException {
-    GroupId group = meta.space().groupOf(file);
+  public FirstLockResult first(InodeId file, FileLock lock) throws ErrorCodeException {
+    RaftGroupId group = meta.space().groupOf(file);
     meta.use(group);
     Deadline deadline = meta.mutations().deadline();
     FirstLockResult first =
@@ -46,12 +46,12 @@ public final class LockClient {
             .inSession(
                 deadline,
                 session -> {
-                  LockClaim claim = new LockClaim(file, session.id);
+                  HeldFileLocks claim = new HeldFileLocks(file, session.id);
                   try {
                     MutateReply reply =
                         meta.mutations().mutate(group, session, request(file, lock), deadline);
                     return new FirstLockResult(claim, attributes(file, reply), null);
-                  } catch (StatusException e) {
+                  } catch (ErrorCodeException e) {
                     if (!isInDoubt(e)) {
                       throw e;
                     }
@@ -66,21 +66,21 @@ public final class LockClient {
    * Acquires an additional lock, or changes or releases one.
    *
    * @return the file's attributes at that moment, or null if it no longer exists
-   * @throws StatusException EAGAIN if another owner holds a conflicting lock; EIO if the claim is
-   *     lost
+   * @throws ErrorCodeException EAGAIN if another owner holds a conflicting lock; EIO if the claim
+   *     is lost
    */
-  public @Nullable Attributes set(LockClaim claim, FileLock lock) throws StatusException {
+  public @Nullable Attributes set(HeldFileLocks claim, FileLock lock) throws ErrorCodeException {
     InodeId file = claim.file();
     return attributes(file, meta.mutations().changeLocks(claim, request(file, lock)).reply());
   }
 
   /** Whether the locks of a claim are still held; waits while the session's lease is in doubt. */
-  public boolean holds(LockClaim claim) throws StatusException {
+  public boolean holds(HeldFileLocks claim) throws ErrorCodeException {
     return meta.mutations().holds(claim, meta.mutations().deadline());
   }
 
   /** Discards a claim that no longer holds any locks. */
-  public void end(LockClaim claim) {
+  public void end(HeldFileLocks claim) {
     meta.reclaimer().remove(claim);
   }
 
@@ -103,12 +103,12 @@ public final class LockClient {
   }
 
   /** Whether a failure of {@link #set} leaves its outcome unknown. */
-  public static boolean isInDoubt(StatusException failure) {
-    return InDoubtRequests.isInDoubt(failure);
+  public static boolean isInDoubt(ErrorCodeException failure) {
+    return BlockReservationRetryQueue.isInDoubt(failure);
   }
 
   /** Returns the locks that all mounts hold on a file. */
-  public List<FileLock> of(InodeId file) throws StatusException {
+  public List<FileLock> of(InodeId file) throws ErrorCodeException {
     GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
     return meta.read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
   }
@@ -118,16 +118,16 @@ public final class LockClient {
    *
    * @param claim the claim that holds an exclusive lock, or null to remove the fence
    */
-  public void fence(InodeId file, @Nullable LockClaim claim) {
+  public void fence(InodeId file, @Nullable HeldFileLocks claim) {
     meta.mutations().fence(file, claim);
   }
 
   /**
    * Checks the fence before a write to a file. Waits while the session's lease is in doubt.
    *
-   * @throws StatusException EIO if the file is {@link #fence fenced} and its locks are lost
+   * @throws ErrorCodeException EIO if the file is {@link #fence fenced} and its locks are lost
    */
-  public void requireLocksHeld(InodeId file) throws StatusException {
+  public void requireLocksHeld(InodeId file) throws ErrorCodeException {
     meta.mutations().requireLocks(file);
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.rpc.Deadline;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -27,24 +27,24 @@ final class LockReclaimer implements AutoCloseable {
   /** A group that is unresponsive for this long is skipped until the next heartbeat. */
   private static final Duration RECLAIM_TIMEOUT = Duration.ofSeconds(5);
 
-  private final Set<LockClaim> claims = ConcurrentHashMap.newKeySet();
+  private final Set<HeldFileLocks> claims = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean running = new AtomicBoolean();
 
   /** Has no thread until a session expires while locks are held. */
   private final ExecutorService thread =
       Executors.newSingleThreadExecutor(new DefaultThreadFactory("lock-reclaim", true));
 
-  void add(LockClaim claim) {
+  void add(HeldFileLocks claim) {
     claims.add(claim);
   }
 
-  void remove(LockClaim claim) {
+  void remove(HeldFileLocks claim) {
     claims.remove(claim);
   }
 
   /** Starts to reclaim the locks that the session does not hold yet; does not wait. */
   void start(SessionId session, MutationSender changes, MountRoutingTable routes) {
-    List<LockClaim> due =
+    List<HeldFileLocks> due =
         claims.stream().filter(claim -> !claim.isLost() && !claim.isHeldIn(session)).toList();
     if (due.isEmpty() || !running.compareAndSet(false, true)) {
       return;
@@ -56,16 +56,16 @@ final class LockReclaimer implements AutoCloseable {
     }
   }
 
-  private void reclaim(List<LockClaim> due, MutationSender changes, MountRoutingTable routes) {
-    Set<GroupId> unresponsive = new HashSet<>();
+  private void reclaim(List<HeldFileLocks> due, MutationSender changes, MountRoutingTable routes) {
+    Set<RaftGroupId> unresponsive = new HashSet<>();
     try {
-      for (LockClaim claim : due) {
-        GroupId group = routes.knownGroupOf(claim.file());
+      for (HeldFileLocks claim : due) {
+        RaftGroupId group = routes.knownGroupOf(claim.file());
         try {
           if (claims.contains(claim) && !unresponsive.contains(group)) {
             changes.holds(claim, Deadline.in(RECLAIM_TIMEOUT));
           }
-        } catch (StatusException e) {
+        } catch (ErrorCodeException e) {
           log.info("inode {}: its locks will be reclaimed later: {}", claim.file(), e.getMessage());
           unresponsive.add(group);
         }

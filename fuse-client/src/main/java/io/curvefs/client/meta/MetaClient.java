@@ -1,12 +1,12 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.lease.HeldLeases;
 import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileChunks;
@@ -73,15 +73,15 @@ public final class MetaClient implements AutoCloseable {
   private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
   private final OpenFileTracker openFiles = new OpenFileTracker();
-  private final OpenReporter reporter;
-  private final HeldLeases leases = new HeldLeases(LeaseClock::nanos);
+  private final OpenFileReporter reporter;
+  private final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(LeaseClock::nanos);
 
   /** Null if this client does not use leases. */
-  private final @Nullable LeaseRenewer leaseRenewer;
+  private final @Nullable MetadataLeaseRenewer leaseRenewer;
 
   private final MutationSender mutations;
   private final LockReclaimer reclaimer = new LockReclaimer();
-  private final SpaceClient space;
+  private final BlockReservationClient space;
   private final TrashClient trash;
   private final QuotaClient quotas;
   private final Duration operationTimeout;
@@ -102,7 +102,7 @@ public final class MetaClient implements AutoCloseable {
     this.routes = new MountRoutingTable(servers);
     this.leaders = new LeaderClient(rpc, routes::members, timer);
     this.requests = new MetaRequestMetrics(registry);
-    this.reporter = new OpenReporter(leaders, routes, openFiles, requests, leases);
+    this.reporter = new OpenFileReporter(leaders, routes, openFiles, requests, leases);
     this.sessions =
         new SessionKeeper(
             leaders,
@@ -117,13 +117,13 @@ public final class MetaClient implements AutoCloseable {
                 new DefaultThreadFactory("meta-session", true)));
     this.leaseRenewer =
         options.leases()
-            ? new LeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
+            ? new MetadataLeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
             : null;
     this.operationTimeout = options.operationMax();
     this.mutations =
         new MutationSender(
             leaders, routes, requests, sessions, leases, this::use, clock, operationTimeout);
-    this.space = new SpaceClient(this, routes, openFiles, sessions);
+    this.space = new BlockReservationClient(this, routes, openFiles, sessions);
     this.trash = new TrashClient(this, routes);
     this.quotas = new QuotaClient(this, routes);
   }
@@ -133,7 +133,7 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param servers addresses of metaservers, at least one
    * @param description describes the mount; its id and file system are filled in
-   * @throws StatusException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
+   * @throws ErrorCodeException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
    */
   public static MetaClient connect(
       List<HostPort> servers,
@@ -143,7 +143,7 @@ public final class MetaClient implements AutoCloseable {
       Duration connectTimeout,
       WallClock clock,
       MeterRegistry registry)
-      throws StatusException {
+      throws ErrorCodeException {
     MetaClient client = new MetaClient(servers, fileSystem, description, options, clock, registry);
     boolean connected = false;
     try {
@@ -162,12 +162,12 @@ public final class MetaClient implements AutoCloseable {
     reporter.report(session);
   }
 
-  HeldLeases leases() {
+  MetadataReadLeaseTracker leases() {
     return leases;
   }
 
   /** Registers a cache for as long as this client exists, unless it uses no leases. */
-  void addLeaseListener(HeldLeases.LeaseListener listener) {
+  void addLeaseListener(MetadataReadLeaseTracker.LeaseListener listener) {
     if (leaseRenewer != null) {
       leases.addListener(listener);
     }
@@ -210,7 +210,7 @@ public final class MetaClient implements AutoCloseable {
     return routes.supportsBatches();
   }
 
-  GroupId groupOf(InodeId inode) throws StatusException {
+  RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
   }
 
@@ -222,7 +222,7 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
    */
-  public FileSystem latestFileSystem() throws StatusException {
+  public FileSystem latestFileSystem() throws ErrorCodeException {
     return sessions.latestRouting(deadline()).getFileSystem();
   }
 
@@ -253,7 +253,7 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Returns the client for the space requests of mounts that use volumes. */
-  public SpaceClient space() {
+  public BlockReservationClient space() {
     return space;
   }
 
@@ -267,7 +267,7 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Returns the id of a current session, which forms the upper half of new slice ids. */
-  public SessionId session() throws StatusException {
+  public SessionId session() throws ErrorCodeException {
     return sessions.current(deadline()).id;
   }
 
@@ -279,7 +279,7 @@ public final class MetaClient implements AutoCloseable {
   public void reportOpensNow() {
     try {
       reporter.report(sessions.current(Deadline.in(Duration.ofMillis(1))));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // There is no session now; the next session sends the report.
     }
   }
@@ -295,7 +295,7 @@ public final class MetaClient implements AutoCloseable {
    * Marks a group as used before it admits the session. From then on, each new leader of the group
    * waits for this session's report.
    */
-  void use(GroupId group) {
+  void use(RaftGroupId group) {
     if (leaseRenewer != null) {
       leaseRenewer.use(group);
     } else {
@@ -305,20 +305,21 @@ public final class MetaClient implements AutoCloseable {
 
   // ---- reading ----
 
-  ReadReply read(InodeId where, ReadRequest.Builder request) throws StatusException {
+  ReadReply read(InodeId where, ReadRequest.Builder request) throws ErrorCodeException {
     return read(routes.groupOf(where), request, 0);
   }
 
-  ReadReply read(GroupId group, ReadRequest.Builder request, int session) throws StatusException {
+  ReadReply read(RaftGroupId group, ReadRequest.Builder request, int session)
+      throws ErrorCodeException {
     return RpcFutures.await(send(group, request, session));
   }
 
-  CompletableFuture<ReadReply> send(GroupId group, ReadRequest.Builder request, int session) {
+  CompletableFuture<ReadReply> send(RaftGroupId group, ReadRequest.Builder request, int session) {
     return send(group, request, session, deadline());
   }
 
   CompletableFuture<ReadReply> send(
-      GroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
+      RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
     request.setTarget(routes.target(group, session));
     return requests.send(
         request.getKindCase(),
@@ -330,7 +331,8 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param notLeased the inodes that the lease does not cover
    */
-  record ReadResponse(ReadReply reply, HeldLeases.@Nullable LeaseStamp stamp, Set<Long> notLeased) {
+  record ReadResponse(
+      ReadReply reply, MetadataReadLeaseTracker.@Nullable LeaseStamp stamp, Set<Long> notLeased) {
     static ReadResponse unleased(ReadReply reply) {
       return new ReadResponse(reply, null, Set.of());
     }
@@ -339,7 +341,7 @@ public final class MetaClient implements AutoCloseable {
      * Returns the stamp that validates the response for an inode and its directory entries, or null
      * if no lease covers the inode.
      */
-    HeldLeases.@Nullable LeaseStamp leased(InodeId inode) {
+    MetadataReadLeaseTracker.@Nullable LeaseStamp leased(InodeId inode) {
       return reply.getLease() == 0 || notLeased.contains(inode.value()) ? null : stamp;
     }
 
@@ -351,18 +353,18 @@ public final class MetaClient implements AutoCloseable {
   }
 
   private CompletableFuture<ReadResponse> readLeased(
-      GroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
+      RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
     if (leaseRenewer != null) {
       leaseRenewer.use(group);
     }
-    HeldLeases.LeaseStamp stamp = leases.stamp(group);
+    MetadataReadLeaseTracker.LeaseStamp stamp = leases.stamp(group);
     return send(group, request.setLease(stamp.lease()), session, deadline)
         .thenApply(
             reply -> new ReadResponse(reply, stamp, new HashSet<>(reply.getNotLeasedList())));
   }
 
   private ReadResponse readLeased(InodeId where, ReadRequest.Builder request)
-      throws StatusException {
+      throws ErrorCodeException {
     return RpcFutures.await(readLeased(routes.groupOf(where), request, 0, deadline()));
   }
 
@@ -373,7 +375,8 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param withChunks whether to ask for the first chunks of a file too
    */
-  ReadResponse lookup(InodeId parent, ByteString name, boolean withChunks) throws StatusException {
+  ReadResponse lookup(InodeId parent, ByteString name, boolean withChunks)
+      throws ErrorCodeException {
     return readLeased(
         parent,
         ReadRequest.newBuilder()
@@ -390,10 +393,11 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param leased see {@link ReadResponse#leased}
    */
-  record FetchedAttributes(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased) {}
+  record FetchedAttributes(
+      Attributes attributes, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {}
 
-  Map<GroupId, List<Long>> byGroup(Collection<InodeId> ids) throws StatusException {
-    Map<GroupId, List<Long>> byGroup = new HashMap<>();
+  Map<RaftGroupId, List<Long>> byGroup(Collection<InodeId> ids) throws ErrorCodeException {
+    Map<RaftGroupId, List<Long>> byGroup = new HashMap<>();
     for (InodeId id : ids) {
       byGroup.computeIfAbsent(routes.groupOf(id), g -> new ArrayList<>()).add(id.value());
     }
@@ -404,12 +408,12 @@ public final class MetaClient implements AutoCloseable {
    * Fetches the attributes of the given inodes, skipping those that do not exist. Sends one request
    * per Raft group.
    */
-  List<FetchedAttributes> inodes(Collection<InodeId> ids) throws StatusException {
+  List<FetchedAttributes> inodes(Collection<InodeId> ids) throws ErrorCodeException {
     return inodes(ids, operationTimeout);
   }
 
   /** Fetches the attributes of the given inodes with a custom timeout. */
-  List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max) throws StatusException {
+  List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max) throws ErrorCodeException {
     Deadline deadline = Deadline.in(max);
     List<CompletableFuture<ReadResponse>> replies = new ArrayList<>();
     byGroup(ids)
@@ -439,7 +443,7 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param max the maximum number of entries, up to {@link #LIST_PAGE}
    */
-  ReadResponse list(InodeId directory, ByteString after, int max) throws StatusException {
+  ReadResponse list(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     return readLeased(
         directory,
         ReadRequest.newBuilder()
@@ -456,8 +460,8 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
-  ReadResponse open(InodeId inode, boolean toWrite) throws StatusException {
-    GroupId group = routes.groupOf(inode);
+  ReadResponse open(InodeId inode, boolean toWrite) throws ErrorCodeException {
+    RaftGroupId group = routes.groupOf(inode);
     use(group);
     long number = openFiles.beginOpen();
     try {
@@ -475,8 +479,9 @@ public final class MetaClient implements AutoCloseable {
                       : RpcFutures.await(readLeased(group, request, session.id.value(), deadline)));
       openFiles.opened(inode, number);
       return response;
-    } catch (StatusException e) {
-      if (InDoubtRequests.isInDoubt(e)) { // the open may still be applied, so report a close
+    } catch (ErrorCodeException e) {
+      if (BlockReservationRetryQueue.isInDoubt(
+          e)) { // the open may still be applied, so report a close
         openFiles.opened(inode, number);
         openFiles.close(inode);
       }
@@ -492,7 +497,7 @@ public final class MetaClient implements AutoCloseable {
    *
    * @return false if a removal is in flight, in which case the caller must send an open request
    */
-  boolean openLocally(InodeId inode) throws StatusException {
+  boolean openLocally(InodeId inode) throws ErrorCodeException {
     use(routes.groupOf(inode));
     return openFiles.openLocally(inode);
   }
@@ -500,7 +505,7 @@ public final class MetaClient implements AutoCloseable {
   /** A call that may remove a file. */
   @FunctionalInterface
   interface RemovalCall<T> {
-    T run() throws StatusException;
+    T run() throws ErrorCodeException;
   }
 
   /**
@@ -516,7 +521,7 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param target the target, or null if unknown
    */
-  <T> T removing(@Nullable RemovalTarget target, RemovalCall<T> removal) throws StatusException {
+  <T> T removing(@Nullable RemovalTarget target, RemovalCall<T> removal) throws ErrorCodeException {
     openFiles.beginRemoval();
     try {
       if (target == null ? openFiles.hasUnreportedOpens() : openFiles.isUnreported(target.inode)) {
@@ -541,11 +546,11 @@ public final class MetaClient implements AutoCloseable {
    *
    * @return the chunk rows and the inode as of the same moment
    */
-  public ReadReply chunks(InodeId inode, int first, int count) throws StatusException {
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
     return fetchChunks(inode, first, count).reply;
   }
 
-  ReadResponse fetchChunks(InodeId inode, int first, int count) throws StatusException {
+  ReadResponse fetchChunks(InodeId inode, int first, int count) throws ErrorCodeException {
     return readLeased(
         inode,
         ReadRequest.newBuilder()
@@ -558,7 +563,7 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param leased see {@link ReadResponse#leased}
    */
-  record FetchedFile(FileChunks file, HeldLeases.@Nullable LeaseStamp leased) {}
+  record FetchedFile(FileChunks file, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {}
 
   /**
    * Fetches the given inodes with their first chunks, skipping those that do not exist. Sends one
@@ -567,9 +572,9 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param chunks the number of chunks per file, 1 to 64
    */
-  List<FetchedFile> files(Collection<InodeId> ids, int chunks) throws StatusException {
+  List<FetchedFile> files(Collection<InodeId> ids, int chunks) throws ErrorCodeException {
     List<FetchedFile> found = new ArrayList<>();
-    for (Map.Entry<GroupId, List<Long>> group : byGroup(ids).entrySet()) {
+    for (Map.Entry<RaftGroupId, List<Long>> group : byGroup(ids).entrySet()) {
       List<Long> left = group.getValue();
       while (!left.isEmpty()) {
         List<Long> some = left.subList(0, Math.min(left.size(), INODES_PER_REQUEST));
@@ -582,7 +587,7 @@ public final class MetaClient implements AutoCloseable {
           found.add(new FetchedFile(file, response.leased(new InodeId(file.getInode().getId()))));
         }
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
-          throw new StatusException(
+          throw new ErrorCodeException(
               ErrorCode.EIO,
               reply.getIdsLookedAt() + " of " + some.size() + " files in the response");
         }
@@ -592,7 +597,7 @@ public final class MetaClient implements AutoCloseable {
     return found;
   }
 
-  public ByteString xattr(InodeId inode, ByteString name) throws StatusException {
+  public ByteString xattr(InodeId inode, ByteString name) throws ErrorCodeException {
     return read(
             inode,
             ReadRequest.newBuilder()
@@ -600,7 +605,7 @@ public final class MetaClient implements AutoCloseable {
         .getValue();
   }
 
-  public List<ByteString> xattrNames(InodeId inode) throws StatusException {
+  public List<ByteString> xattrNames(InodeId inode) throws ErrorCodeException {
     return read(
             inode,
             ReadRequest.newBuilder().setListXattrs(ListXattrs.newBuilder().setInode(inode.value())))
@@ -623,7 +628,7 @@ public final class MetaClient implements AutoCloseable {
    * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
    *     cannot use space in other poolsets
    */
-  FileSystemUsage usage(String poolSet) throws StatusException {
+  FileSystemUsage usage(String poolSet) throws ErrorCodeException {
     return new UsageAggregator(this, routes).of(poolSet);
   }
 
@@ -636,7 +641,7 @@ public final class MetaClient implements AutoCloseable {
 
   /** Creates a file that is held open until {@link #closed}. */
   MutationSender.MutationResult createOpen(InodeId parent, MutateRequest.Builder create)
-      throws StatusException {
+      throws ErrorCodeException {
     long number = openFiles.beginOpen();
     create.getCreateBuilder().setOpenNumber(number);
     try {

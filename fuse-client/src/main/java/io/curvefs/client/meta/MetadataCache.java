@@ -2,9 +2,9 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
@@ -27,8 +27,9 @@ import org.jspecify.annotations.Nullable;
  * once after their timeout, by stat calls that follow the listing without a pause, so {@code ls -l}
  * of a large directory sends no per-entry requests.
  *
- * <p>A file is two packed records within one size limit: its entry in the {@link DirectoryCache},
- * and its {@link CachedInode}, which the kernel's requests reach by inode number. Thread-safe.
+ * <p>A file is two packed records within one size limit: its entry in the {@link
+ * DirectoryListingCache}, and its {@link CachedInode}, which the kernel's requests reach by inode
+ * number. Thread-safe.
  */
 public final class MetadataCache {
   /** The two records of a file with one extent and a name of about 30 bytes. */
@@ -50,7 +51,7 @@ public final class MetadataCache {
   private final CacheSpace space;
   private final CacheExpiry expiry;
   private final InodeMap<CachedInode> inodes;
-  private final DirectoryCache directories;
+  private final DirectoryListingCache directories;
 
   /**
    * A sequence number, incremented when this mount changes an inode and when attributes are cached.
@@ -66,7 +67,7 @@ public final class MetadataCache {
    * @param leases if any are granted, they must report to {@link #endLease}
    * @param nanoTime the monotonic clock
    */
-  MetadataCache(MetaOptions options, HeldLeases leases, LongSupplier nanoTime) {
+  MetadataCache(MetaOptions options, MetadataReadLeaseTracker leases, LongSupplier nanoTime) {
     this.attributeNanos = options.attributeTimeout().toNanos();
     this.entryNanos = options.entryTimeout().toNanos();
     this.openNanos = options.openCache().toNanos();
@@ -74,7 +75,7 @@ public final class MetadataCache {
     this.space = new CacheSpace(options.knownFiles(), FILE_BYTES);
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeMap<>(space, CachedInode::encode, CachedInode::new, null);
-    this.directories = new DirectoryCache(options, space, expiry);
+    this.directories = new DirectoryListingCache(options, space, expiry);
   }
 
   /** A directory listing whose entries are being accessed in order. */
@@ -127,7 +128,7 @@ public final class MetadataCache {
   }
 
   /** Returns the directory entries, which must be notified of this mount's changes. */
-  DirectoryCache directories() {
+  DirectoryListingCache directories() {
     return directories;
   }
 
@@ -412,7 +413,10 @@ public final class MetadataCache {
    * @param leased the lease stamp, or null if they are not leased
    * @param requestSequence see {@link #currentSequence}
    */
-  void put(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased, long requestSequence) {
+  void put(
+      Attributes attributes,
+      MetadataReadLeaseTracker.@Nullable LeaseStamp leased,
+      long requestSequence) {
     admit(store(attributes, null, null, leased, requestSequence), attributes.id());
   }
 
@@ -421,7 +425,9 @@ public final class MetadataCache {
    * since the request.
    */
   void putRead(
-      Attributes attributes, HeldLeases.@Nullable LeaseStamp leased, long requestSequence) {
+      Attributes attributes,
+      MetadataReadLeaseTracker.@Nullable LeaseStamp leased,
+      long requestSequence) {
     put(attributes, leased, requestSequence);
     expireIfChanged(attributes.id(), requestSequence);
   }
@@ -466,7 +472,7 @@ public final class MetadataCache {
       Attributes attributes,
       @Nullable FirstChunks chunks,
       @Nullable ListingState listing,
-      HeldLeases.@Nullable LeaseStamp leased,
+      MetadataReadLeaseTracker.@Nullable LeaseStamp leased,
       long requestSequence) {
     InodeId inode = attributes.id();
     CachedInode next = new CachedInode(attributes);
@@ -521,15 +527,18 @@ public final class MetadataCache {
   }
 
   /** Whether a later open could use chunks that have this lease stamp. */
-  boolean mayCacheChunks(HeldLeases.@Nullable LeaseStamp leased) {
+  boolean mayCacheChunks(MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     return leased != null || openNanos > 0;
   }
 
-  /** Like {@link #put(Attributes, HeldLeases.LeaseStamp, long)}, with the file's first chunks. */
+  /**
+   * Like {@link #put(Attributes, MetadataReadLeaseTracker.LeaseStamp, long)}, with the file's first
+   * chunks.
+   */
   void putFile(
       Attributes attributes,
       FirstChunks chunks,
-      HeldLeases.@Nullable LeaseStamp leased,
+      MetadataReadLeaseTracker.@Nullable LeaseStamp leased,
       long requestSequence) {
     admit(store(attributes, chunks, null, leased, requestSequence), attributes.id());
   }
@@ -570,7 +579,7 @@ public final class MetadataCache {
 
   // ---- invalidation ----
 
-  /** See {@link HeldLeases.LeaseListener}. */
+  /** See {@link MetadataReadLeaseTracker.LeaseListener}. */
   void endLease(InodeId inode, boolean isRecall) {
     modify(
         inode,

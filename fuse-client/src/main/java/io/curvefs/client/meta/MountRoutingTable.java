@@ -1,9 +1,9 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The latest known mapping from inodes to Raft groups and from groups to servers. Thread-safe. */
 final class MountRoutingTable {
-  static final GroupId COORDINATOR = new GroupId(0);
+  static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   private final List<HostPort> seedServers;
   private volatile Routing routing = Routing.getDefaultInstance();
@@ -29,7 +29,7 @@ final class MountRoutingTable {
   /** Fetches the current routing and passes it to {@link #update}. */
   @FunctionalInterface
   interface RoutingRefresher {
-    void refresh() throws StatusException;
+    void refresh() throws ErrorCodeException;
   }
 
   /**
@@ -84,7 +84,7 @@ final class MountRoutingTable {
   }
 
   /** Returns the target for a request to a data group. A {@code session} of 0 means no session. */
-  Target.Builder target(GroupId group, int session) {
+  Target.Builder target(RaftGroupId group, int session) {
     return Target.newBuilder()
         .setGroup(group.value())
         .setFileSystem(fileSystem().getId())
@@ -93,33 +93,33 @@ final class MountRoutingTable {
   }
 
   /** All data groups of the file system. */
-  List<GroupId> groups() {
+  List<RaftGroupId> groups() {
     return routing.getFileSystem().getPartitionGroupsList().stream()
         .distinct()
-        .map(GroupId::new)
+        .map(RaftGroupId::new)
         .toList();
   }
 
-  GroupId groupOf(InodeId inode) throws StatusException {
+  RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     if (inode.partition() >= routing.getFileSystem().getPartitionGroupsCount()) {
       refresher.refresh();
     }
-    GroupId group = knownGroupOf(inode);
+    RaftGroupId group = knownGroupOf(inode);
     if (group == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return group;
   }
 
   /** Returns the inode's group without refreshing the routing, or null if it is unknown. */
-  @Nullable GroupId knownGroupOf(InodeId inode) {
+  @Nullable RaftGroupId knownGroupOf(InodeId inode) {
     FileSystem fileSystem = routing.getFileSystem();
     return inode.partition() < fileSystem.getPartitionGroupsCount()
-        ? new GroupId(fileSystem.getPartitionGroups(inode.partition()))
+        ? new RaftGroupId(fileSystem.getPartitionGroups(inode.partition()))
         : null;
   }
 
-  List<HostPort> members(GroupId group) {
+  List<HostPort> members(RaftGroupId group) {
     Routing current = routing;
     if (group.equals(COORDINATOR)) { // any server knows the coordinator's leader
       return Stream.concat(

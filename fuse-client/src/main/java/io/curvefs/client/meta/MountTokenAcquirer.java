@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
@@ -29,7 +29,7 @@ record MountTokenAcquirer(
   private static final int NOTE_CHARS_MAX = 200;
 
   /** Obtains a token with the same permissions that the session has now. */
-  void acquire(String fileSystem, Session session, Duration timeout) throws StatusException {
+  void acquire(String fileSystem, Session session, Duration timeout) throws ErrorCodeException {
     if (credentials.isBoundToCluster()) {
       return;
     }

@@ -1,11 +1,11 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.MutateReply;
@@ -44,14 +44,14 @@ final class MutationSender {
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
-  private final HeldLeases leases;
-  private final Consumer<GroupId> admission;
+  private final MetadataReadLeaseTracker leases;
+  private final Consumer<RaftGroupId> admission;
   private final WallClock clock;
   private final Duration operationTimeout;
-  private final InDoubtRequests inDoubt = new InDoubtRequests();
+  private final BlockReservationRetryQueue inDoubt = new BlockReservationRetryQueue();
 
   /** Files that applications on this mount have locked exclusively. */
-  private final Map<InodeId, LockClaim> locked = new ConcurrentHashMap<>();
+  private final Map<InodeId, HeldFileLocks> locked = new ConcurrentHashMap<>();
 
   /**
    * Creates the sender.
@@ -64,8 +64,8 @@ final class MutationSender {
       MountRoutingTable routes,
       MetaRequestMetrics requests,
       SessionKeeper sessions,
-      HeldLeases leases,
-      Consumer<GroupId> admission,
+      MetadataReadLeaseTracker leases,
+      Consumer<RaftGroupId> admission,
       WallClock clock,
       Duration operationTimeout) {
     this.leaders = leaders;
@@ -83,7 +83,7 @@ final class MutationSender {
    *
    * @param claim the claim, or null to remove the fence
    */
-  void fence(InodeId file, @Nullable LockClaim claim) {
+  void fence(InodeId file, @Nullable HeldFileLocks claim) {
     if (claim == null) {
       locked.remove(file);
     } else {
@@ -94,10 +94,10 @@ final class MutationSender {
   /**
    * Checks that a fenced file's locks are still held.
    *
-   * @throws StatusException EIO if the file is fenced and its locks are lost
+   * @throws ErrorCodeException EIO if the file is fenced and its locks are lost
    */
-  void requireLocks(InodeId file) throws StatusException {
-    LockClaim claim = locked.get(file);
+  void requireLocks(InodeId file) throws ErrorCodeException {
+    HeldFileLocks claim = locked.get(file);
     if (claim != null && !holds(claim, deadline())) {
       throw claim.lostError();
     }
@@ -107,25 +107,25 @@ final class MutationSender {
    * Whether the current session holds the locks of a claim. Reclaims them if the session is new.
    */
   @CanIgnoreReturnValue
-  boolean holds(LockClaim claim, Deadline deadline) throws StatusException {
+  boolean holds(HeldFileLocks claim, Deadline deadline) throws ErrorCodeException {
     return !claim.isLost() && inSession(deadline, session -> holds(claim, session, deadline));
   }
 
-  private boolean holds(LockClaim claim, SessionKeeper.ClientSession session, Deadline deadline)
-      throws StatusException {
+  private boolean holds(HeldFileLocks claim, SessionKeeper.ClientSession session, Deadline deadline)
+      throws ErrorCodeException {
     List<SessionId> from = claim.isLost() ? List.of() : claim.reclaiming(session.id);
     if (from.isEmpty()) {
       return !claim.isLost();
     }
     ReclaimLocks.Builder reclaim = ReclaimLocks.newBuilder().setInode(claim.file().value());
     from.forEach(earlier -> reclaim.addSessions(earlier.value()));
-    GroupId group = routes.groupOf(claim.file());
+    RaftGroupId group = routes.groupOf(claim.file());
     try {
       change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline);
       if (claim.reclaimed(session.id, from)) {
         log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // ENOENT: the file was deleted. BAD_REQUEST: the metaserver runs an older version.
       if (!Set.of(ErrorCode.ENOLCK, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
           .contains(e.errorCode())) {
@@ -143,17 +143,17 @@ final class MutationSender {
   }
 
   /** Returns the block requests whose outcome is still unknown. */
-  InDoubtRequests inDoubtRequests() {
+  BlockReservationRetryQueue inDoubtRequests() {
     return inDoubt;
   }
 
   @FunctionalInterface
   interface SessionCall<T> {
-    T run(SessionKeeper.ClientSession session) throws StatusException;
+    T run(SessionKeeper.ClientSession session) throws ErrorCodeException;
   }
 
   /** Calls {@link #inSession(Deadline, SessionCall)} with the operation timeout. */
-  <T> T inSession(SessionCall<T> call) throws StatusException {
+  <T> T inSession(SessionCall<T> call) throws ErrorCodeException {
     return inSession(deadline(), call);
   }
 
@@ -161,12 +161,12 @@ final class MutationSender {
    * Runs a call in the current session, and retries it in a new session whenever the session
    * expires.
    */
-  <T> T inSession(Deadline deadline, SessionCall<T> call) throws StatusException {
+  <T> T inSession(Deadline deadline, SessionCall<T> call) throws ErrorCodeException {
     while (true) {
       SessionKeeper.ClientSession session = sessions.current(deadline);
       try {
         return call.run(session);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SESSION_EXPIRED) {
           throw e;
         }
@@ -182,12 +182,12 @@ final class MutationSender {
    * @param leased the inodes that the lease covers
    */
   record MutationResult(
-      MutateReply reply, HeldLeases.@Nullable LeaseStamp stamp, Set<Long> leased) {
+      MutateReply reply, MetadataReadLeaseTracker.@Nullable LeaseStamp stamp, Set<Long> leased) {
     /**
      * Returns the stamp that validates an inode's attributes, or null if no valid lease covers
      * them.
      */
-    HeldLeases.@Nullable LeaseStamp leased(InodeId inode) {
+    MetadataReadLeaseTracker.@Nullable LeaseStamp leased(InodeId inode) {
       return isLeased(inode) && stamp != null && stamp.isValidFor(inode) ? stamp : null;
     }
 
@@ -195,7 +195,7 @@ final class MutationSender {
      * Returns the stamp that validates a directory's entries, or null if no valid lease covers
      * them.
      */
-    HeldLeases.@Nullable LeaseStamp leasedEntries(InodeId directory) {
+    MetadataReadLeaseTracker.@Nullable LeaseStamp leasedEntries(InodeId directory) {
       return isLeased(directory) && stamp != null && stamp.isValidForEntries(directory)
           ? stamp
           : null;
@@ -211,39 +211,39 @@ final class MutationSender {
    *
    * @param where the directory or inode whose Raft group executes the mutation
    */
-  MutationResult change(InodeId where, MutateRequest.Builder request) throws StatusException {
+  MutationResult change(InodeId where, MutateRequest.Builder request) throws ErrorCodeException {
     return new RetryingMutation(where, request, locked.get(where), null).run();
   }
 
   /**
    * Sends a mutation that depends on blocks reserved or uploaded by a specific session.
    *
-   * @throws StatusException EIO if that session ended before the mutation was applied
+   * @throws ErrorCodeException EIO if that session ended before the mutation was applied
    */
   MutationResult changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
-      throws StatusException {
+      throws ErrorCodeException {
     return new RetryingMutation(where, request, locked.get(where), owner).run();
   }
 
   /**
    * Changes the locks of a claim that already holds some.
    *
-   * @throws StatusException EIO if the locks are lost
+   * @throws ErrorCodeException EIO if the locks are lost
    */
-  MutationResult changeLocks(LockClaim claim, MutateRequest.Builder request)
-      throws StatusException {
+  MutationResult changeLocks(HeldFileLocks claim, MutateRequest.Builder request)
+      throws ErrorCodeException {
     return new RetryingMutation(claim.file(), request, claim, null).run();
   }
 
   /** One mutation, retried across as many sessions as needed. */
   private final class RetryingMutation {
     private final InodeId where;
-    private final GroupId group;
+    private final RaftGroupId group;
     private final MutateRequest.Builder request;
     private final Deadline deadline = deadline();
 
     /** The locks that must be held, or null if none. */
-    private final @Nullable LockClaim claim;
+    private final @Nullable HeldFileLocks claim;
 
     /** The only session in which the mutation may be applied, or null for any session. */
     private final @Nullable SessionId owner;
@@ -251,9 +251,9 @@ final class MutationSender {
     RetryingMutation(
         InodeId where,
         MutateRequest.Builder request,
-        @Nullable LockClaim claim,
+        @Nullable HeldFileLocks claim,
         @Nullable SessionId owner)
-        throws StatusException {
+        throws ErrorCodeException {
       this.where = where;
       this.group = routes.groupOf(where);
       this.request = request.clearSequence();
@@ -261,12 +261,12 @@ final class MutationSender {
       this.owner = owner;
     }
 
-    MutationResult run() throws StatusException {
+    MutationResult run() throws ErrorCodeException {
       admission.accept(group);
       return inSession(deadline, this::attempt);
     }
 
-    private MutationResult attempt(SessionKeeper.ClientSession session) throws StatusException {
+    private MutationResult attempt(SessionKeeper.ClientSession session) throws ErrorCodeException {
       // A lock granted in the expired session may have been released, so request it again.
       boolean takesLock = request.getSetLock().getLock().getType() != FileLock.Type.NONE;
       if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
@@ -277,7 +277,7 @@ final class MutationSender {
         request.clearSequence();
       }
       if (owner != null && !owner.equals(session.id)) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.EIO,
             "session %s was lost, and with it the reserved blocks of inode %s: open the file again"
                 .formatted(owner, where));
@@ -286,7 +286,7 @@ final class MutationSender {
         // The write-back journal retries after any other error, and would succeed once the fence is
         // removed.
         throw request.getCommit().getStagedCount() > 0
-            ? new StatusException(
+            ? new ErrorCodeException(
                 ErrorCode.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
             : claim.lostError();
       }
@@ -297,7 +297,7 @@ final class MutationSender {
      * Returns the stored reply to the last attempt, or null if it is safe to resend the request.
      */
     private @Nullable MutateReply lostReply(SessionKeeper.ClientSession session)
-        throws StatusException {
+        throws ErrorCodeException {
       ReadRequest read =
           ReadRequest.newBuilder()
               .setTarget(routes.target(group, session.id.value()))
@@ -314,7 +314,7 @@ final class MutationSender {
                     read.getKindCase(),
                     () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
         return reply.hasLostReply() ? reply.getLostReply() : null;
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EIO && e.errorCode() != ErrorCode.BAD_REQUEST) {
           throw e;
         }
@@ -325,9 +325,9 @@ final class MutationSender {
         request.getCommitBuilder().setRepeated(true);
       } else if (request.hasCommitBlocks() && owner != null) {
         // the writer determines the outcome by inspecting the file
-        throw new StatusException(ErrorCode.TIMED_OUT);
+        throw new ErrorCodeException(ErrorCode.TIMED_OUT);
       } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.EIO,
             "the session expired during a change of inode %s, and the metaservers cannot tell whether it was applied"
                 .formatted(where));
@@ -337,28 +337,28 @@ final class MutationSender {
   }
 
   MutateReply mutate(
-      GroupId group, SessionKeeper.ClientSession session, MutateRequest.Builder request)
-      throws StatusException {
+      RaftGroupId group, SessionKeeper.ClientSession session, MutateRequest.Builder request)
+      throws ErrorCodeException {
     return mutate(group, session, request, Deadline.in(operationTimeout));
   }
 
   MutateReply mutate(
-      GroupId group,
+      RaftGroupId group,
       SessionKeeper.ClientSession session,
       MutateRequest.Builder request,
       Deadline deadline)
-      throws StatusException {
+      throws ErrorCodeException {
     return change(group, session, request, deadline).reply;
   }
 
   @CanIgnoreReturnValue
   private MutationResult change(
-      GroupId group,
+      RaftGroupId group,
       SessionKeeper.ClientSession session,
       MutateRequest.Builder request,
       Deadline deadline)
-      throws StatusException {
-    SessionSlots.RequestSlot slot = session.slots(group).acquire(deadline);
+      throws ErrorCodeException {
+    SessionRequestSlots.RequestSlot slot = session.slots(group).acquire(deadline);
     request
         .setTarget(routes.target(group, session.id.value()))
         .setSlot(slot.number)
@@ -366,23 +366,25 @@ final class MutationSender {
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
       request.setTime(clock.now());
     }
-    HeldLeases.PendingMutation change = leases.beginMutation(group);
+    MetadataReadLeaseTracker.PendingMutation change = leases.beginMutation(group);
     request.setLease(change.lease());
     return send(
-        new InDoubtRequests.SlottedRequest(group, session, slot, request.build()),
+        new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build()),
         change,
         deadline);
   }
 
   /** Resends a request. Its slot is released unless the request remains in doubt. */
-  MutateReply send(InDoubtRequests.SlottedRequest request, Deadline deadline)
-      throws StatusException {
+  MutateReply send(BlockReservationRetryQueue.SlottedRequest request, Deadline deadline)
+      throws ErrorCodeException {
     return send(request, leases.beginMutation(request.group()), deadline).reply;
   }
 
   private MutationResult send(
-      InDoubtRequests.SlottedRequest request, HeldLeases.PendingMutation change, Deadline deadline)
-      throws StatusException {
+      BlockReservationRetryQueue.SlottedRequest request,
+      MetadataReadLeaseTracker.PendingMutation change,
+      Deadline deadline)
+      throws ErrorCodeException {
     boolean isInDoubt = false;
     CompletableFuture<MutationResult> response =
         requests
@@ -399,7 +401,7 @@ final class MutationSender {
             .thenApply(reply -> changed(reply, change));
     try {
       return RpcFutures.await(response);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // the caller will not update the cached entries, so invalidate them
       if (e.errorCode() == ErrorCode.EINTR) {
         response.thenAccept(
@@ -409,7 +411,7 @@ final class MutationSender {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
         request.session().slots(request.group()).expire();
       }
-      isInDoubt = InDoubtRequests.isInDoubt(e) && inDoubt.offer(request);
+      isInDoubt = BlockReservationRetryQueue.isInDoubt(e) && inDoubt.offer(request);
       throw e;
     } finally {
       if (!isInDoubt) {
@@ -419,24 +421,26 @@ final class MutationSender {
   }
 
   /** Updates the lease state after a failure. Runs even if the caller has stopped waiting. */
-  private void failed(HeldLeases.PendingMutation change, @Nullable Throwable failure) {
+  private void failed(
+      MetadataReadLeaseTracker.PendingMutation change, @Nullable Throwable failure) {
     if (failure == null) {
       return;
     }
-    if (RpcErrors.unwrap(failure) instanceof StatusException refused
-        && !InDoubtRequests.isInDoubt(refused)) {
+    if (RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
+        && !BlockReservationRetryQueue.isInDoubt(refused)) {
       leases.completeMutation(change, List.of());
     } else {
       leases.markInDoubt(change);
     }
   }
 
-  private MutationResult changed(MutateReply reply, HeldLeases.PendingMutation change) {
+  private MutationResult changed(
+      MutateReply reply, MetadataReadLeaseTracker.PendingMutation change) {
     if (reply.getChangedBefore()) {
       leases.invalidateAll();
     }
     List<InodeId> inodes = reply.getChangedList().stream().map(InodeId::new).toList();
-    HeldLeases.LeaseStamp leased = leases.completeMutation(change, inodes);
+    MetadataReadLeaseTracker.LeaseStamp leased = leases.completeMutation(change, inodes);
     if (reply.getLease() == 0) {
       return new MutationResult(reply, null, Set.of());
     }

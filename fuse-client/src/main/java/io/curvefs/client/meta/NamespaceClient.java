@@ -4,7 +4,7 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
@@ -40,7 +40,7 @@ public final class NamespaceClient {
   private final MutationSender changes;
   private final MetadataCache cache;
   private final DirectoryReader directories;
-  private final DirectoryCache directoryNames;
+  private final DirectoryListingCache directoryNames;
   private final FileOpener files;
   private final NamespaceMutator mutator;
   private final LockClient locks;
@@ -84,15 +84,15 @@ public final class NamespaceClient {
   /**
    * Resolves a name to its inode.
    *
-   * @throws StatusException ENOENT if the name does not exist; ESTALE if the directory no longer
+   * @throws ErrorCodeException ENOENT if the name does not exist; ESTALE if the directory no longer
    *     exists
    */
-  public InodeId child(InodeId parent, ByteString name) throws StatusException {
+  public InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
     return directories.child(parent, name);
   }
 
   /** Like {@link #child}, but bypasses the cache. */
-  public InodeId fetchChild(InodeId parent, ByteString name) throws StatusException {
+  public InodeId fetchChild(InodeId parent, ByteString name) throws ErrorCodeException {
     return directories.fetchChild(parent, name);
   }
 
@@ -113,7 +113,7 @@ public final class NamespaceClient {
    * @param version see {@link #versionWithName}
    */
   public boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
-      throws StatusException {
+      throws ErrorCodeException {
     return directories.resolvesTo(parent, name, child, version);
   }
 
@@ -144,11 +144,11 @@ public final class NamespaceClient {
    * Lists the entries after {@code after}, and caches their attributes for the stat calls that
    * follow.
    *
-   * @throws StatusException ESTALE if another mount has removed the directory; its name may now
+   * @throws ErrorCodeException ESTALE if another mount has removed the directory; its name may now
    *     refer to another directory
    */
   public DirectoryPage list(InodeId directory, ByteString after, MetadataCache.ListingState listing)
-      throws StatusException {
+      throws ErrorCodeException {
     return directories.list(directory, after, MetaClient.LIST_PAGE, listing);
   }
 
@@ -182,7 +182,7 @@ public final class NamespaceClient {
    * for the mount's timeouts, so listing the directory needs no request.
    */
   public PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
-      throws StatusException {
+      throws ErrorCodeException {
     return directories.listWithAttributes(directory, after);
   }
 
@@ -191,15 +191,15 @@ public final class NamespaceClient {
   /**
    * Returns an inode's attributes, from the cache if possible.
    *
-   * @throws StatusException ENOENT if the inode no longer exists
+   * @throws ErrorCodeException ENOENT if the inode no longer exists
    */
-  public Attributes attributes(InodeId inode) throws StatusException {
+  public Attributes attributes(InodeId inode) throws ErrorCodeException {
     Attributes known = cache.attributes(inode);
     return known != null ? known : freshAttributes(inode);
   }
 
   /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
-  public Attributes attributesOrLast(InodeId inode) throws StatusException {
+  public Attributes attributesOrLast(InodeId inode) throws ErrorCodeException {
     return attributesOrLast(inode, meta.operationTimeout());
   }
 
@@ -208,7 +208,7 @@ public final class NamespaceClient {
    *
    * @param max how long to wait for the metaservers
    */
-  public Attributes attributesOrLast(InodeId inode, Duration max) throws StatusException {
+  public Attributes attributesOrLast(InodeId inode, Duration max) throws ErrorCodeException {
     Attributes last = cache.lastAttributes(inode);
     if (last != null && !meta.hasSession()) {
       return last;
@@ -218,19 +218,19 @@ public final class NamespaceClient {
       return known != null
           ? known
           : freshAttributes(inode, last == null ? meta.operationTimeout() : max);
-    } catch (StatusException e) {
-      if (last == null || !InDoubtRequests.isInDoubt(e)) {
+    } catch (ErrorCodeException e) {
+      if (last == null || !BlockReservationRetryQueue.isInDoubt(e)) {
         throw e;
       }
       return last;
     }
   }
 
-  public Attributes freshAttributes(InodeId inode) throws StatusException {
+  public Attributes freshAttributes(InodeId inode) throws ErrorCodeException {
     return freshAttributes(inode, meta.operationTimeout());
   }
 
-  private Attributes freshAttributes(InodeId inode, Duration max) throws StatusException {
+  private Attributes freshAttributes(InodeId inode, Duration max) throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     List<MetaClient.FetchedAttributes> found = meta.inodes(List.of(inode), max);
     if (found.isEmpty()) {
@@ -239,7 +239,7 @@ public final class NamespaceClient {
       if (last != null) {
         return last;
       }
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     MetaClient.FetchedAttributes fetched = found.get(0);
     cache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
@@ -250,7 +250,7 @@ public final class NamespaceClient {
    * Returns the last cached attributes regardless of age, and fetches them if there are none. Under
    * close-to-open consistency, an open file keeps the length that it had at its last open.
    */
-  public Attributes lastKnown(InodeId inode) throws StatusException {
+  public Attributes lastKnown(InodeId inode) throws ErrorCodeException {
     Attributes last = lastCached(inode);
     return last != null ? last : attributes(inode);
   }
@@ -264,13 +264,13 @@ public final class NamespaceClient {
    * Returns the poolset that supplies blocks for a file, or for files created in a directory.
    * Applies only to volumes.
    */
-  public String poolSetOf(InodeId inode) throws StatusException {
+  public String poolSetOf(InodeId inode) throws ErrorCodeException {
     String own = lastKnown(inode).poolSet();
     return own.isEmpty() ? meta.fileSystem().getVolumeStorage().getPoolSet() : own;
   }
 
   /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
-  public MetaClient.FileSystemUsage usage(InodeId inode) throws StatusException {
+  public MetaClient.FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
     return meta.usage(meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
   }
 
@@ -288,12 +288,12 @@ public final class NamespaceClient {
    * Opens a file for reading from cached metadata that is leased or younger than {@code
    * open_cache}. Otherwise sends a request.
    */
-  public OpenedInode openCached(InodeId inode) throws StatusException {
+  public OpenedInode openCached(InodeId inode) throws ErrorCodeException {
     return files.openCached(inode);
   }
 
   /** Opens a file with one request, bypassing the cache. Typically used for writing. */
-  public OpenedInode open(InodeId inode) throws StatusException {
+  public OpenedInode open(InodeId inode) throws ErrorCodeException {
     return files.open(inode, true);
   }
 
@@ -302,7 +302,7 @@ public final class NamespaceClient {
   }
 
   /** Like {@link MetaClient#chunks}, and also caches the attributes in the response. */
-  public ReadReply chunks(InodeId inode, int first, int count) throws StatusException {
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     MetaClient.ReadResponse response = meta.fetchChunks(inode, first, count);
     cache.put(
@@ -317,7 +317,7 @@ public final class NamespaceClient {
    *
    * @param chunks the number of chunks per file, 1 to 64
    */
-  public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws StatusException {
+  public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws ErrorCodeException {
     List<FileChunks> found = new ArrayList<>();
     files.fetch(inodes, chunks, found);
     return found;
@@ -345,7 +345,7 @@ public final class NamespaceClient {
     return MutateRequest.newBuilder();
   }
 
-  public Attributes setAttributes(SetAttributes.Builder set) throws StatusException {
+  public Attributes setAttributes(SetAttributes.Builder set) throws ErrorCodeException {
     return cache.putMutated(
         changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
@@ -355,7 +355,7 @@ public final class NamespaceClient {
    *
    * @param changed the time of the change
    */
-  public void setAttributes(SetAttributes attributes, Timestamp changed) throws StatusException {
+  public void setAttributes(SetAttributes attributes, Timestamp changed) throws ErrorCodeException {
     InodeId inode = new InodeId(attributes.getInode());
     cache.putMutated(
         changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
@@ -365,16 +365,16 @@ public final class NamespaceClient {
    * Sets ACLs and capabilities. Like the next two methods, requires {@link
    * MetaClient#supportsExtendedFeatures}.
    */
-  public void setAcl(SetRights.Builder set) throws StatusException {
+  public void setAcl(SetRights.Builder set) throws ErrorCodeException {
     cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
   }
 
-  public Attributes preallocate(Promise.Builder promise) throws StatusException {
+  public Attributes preallocate(Promise.Builder promise) throws ErrorCodeException {
     return cache.putMutated(
         changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
   }
 
-  public void share(ShareChunks.Builder share) throws StatusException {
+  public void share(ShareChunks.Builder share) throws ErrorCodeException {
     changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
   }
 
@@ -383,20 +383,20 @@ public final class NamespaceClient {
    *
    * @param session the session that wrote the objects; after it ends they may be collected as
    *     leaked
-   * @throws StatusException CHANGED if the chunk now starts with different extents
+   * @throws ErrorCodeException CHANGED if the chunk now starts with different extents
    */
-  public void compact(ReplaceExtents.Builder replace, SessionId session) throws StatusException {
+  public void compact(ReplaceExtents.Builder replace, SessionId session) throws ErrorCodeException {
     changes.changeIn(session, new InodeId(replace.getInode()), mutation().setCompact(replace));
   }
 
   /** Frees whole blocks of a file on volumes. */
-  public Attributes punchHole(PunchHole.Builder punch) throws StatusException {
+  public Attributes punchHole(PunchHole.Builder punch) throws ErrorCodeException {
     return cache.putMutated(
         changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
   }
 
   /** {@link #commit(CommitExtents.Builder, SetAttributes)} without attributes. */
-  public Attributes commit(CommitExtents.Builder commit) throws StatusException {
+  public Attributes commit(CommitExtents.Builder commit) throws ErrorCodeException {
     return commit(commit, SetAttributes.getDefaultInstance());
   }
 
@@ -405,12 +405,12 @@ public final class NamespaceClient {
    *
    * @param attributes attributes to change atomically with the commit: only mode, owner and access
    *     time
-   * @throws StatusException CHANGED if the session was lost and later changes to the file make it
-   *     impossible to determine whether this commit was applied; for journaled slices, if the
+   * @throws ErrorCodeException CHANGED if the session was lost and later changes to the file make
+   *     it impossible to determine whether this commit was applied; for journaled slices, if the
    *     commit was already applied
    */
   public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
-      throws StatusException {
+      throws ErrorCodeException {
     if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
       Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
       commit.setKnownVersion(last == null ? 0 : last.dataVersion());
@@ -428,7 +428,7 @@ public final class NamespaceClient {
    * @param changed the time at which they were set, or later
    */
   private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
-      throws StatusException {
+      throws ErrorCodeException {
     if (attributes.equals(SetAttributes.getDefaultInstance())) {
       return mutation();
     }
@@ -448,7 +448,7 @@ public final class NamespaceClient {
    */
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
-      throws StatusException {
+      throws ErrorCodeException {
     InodeId inode = new InodeId(commit.getInode());
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommitBlocks(commit);
     return cache.putMutated(
@@ -457,11 +457,11 @@ public final class NamespaceClient {
             : changes.changeIn(session, inode, request));
   }
 
-  public void setXattr(SetXattr.Builder set) throws StatusException {
+  public void setXattr(SetXattr.Builder set) throws ErrorCodeException {
     cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetXattr(set)));
   }
 
-  public void removeXattr(InodeId inode, ByteString name) throws StatusException {
+  public void removeXattr(InodeId inode, ByteString name) throws ErrorCodeException {
     cache.putMutated(
         changes.change(
             inode,

@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
@@ -27,7 +27,7 @@ public final class NamespaceMutator {
   private final MetaClient meta;
   private final MutationSender changes;
   private final MetadataCache cache;
-  private final DirectoryCache names;
+  private final DirectoryListingCache names;
   private final Cache<InodeId, Attributes> removed;
 
   /**
@@ -63,7 +63,7 @@ public final class NamespaceMutator {
     return Dentry.newBuilder().setChild(inode.getId()).setType(inode.getType()).build();
   }
 
-  public Attributes create(Create.Builder create) throws StatusException {
+  public Attributes create(Create.Builder create) throws ErrorCodeException {
     InodeId parent = new InodeId(create.getParent());
     return created(
         create,
@@ -89,7 +89,7 @@ public final class NamespaceMutator {
 
   @FunctionalInterface
   private interface DentryMutation {
-    MutationSender.MutationResult run() throws StatusException;
+    MutationSender.MutationResult run() throws ErrorCodeException;
   }
 
   /**
@@ -97,13 +97,13 @@ public final class NamespaceMutator {
    * be stale.
    */
   private MutationSender.MutationResult mutateEntry(
-      InodeId parent, ByteString name, DentryMutation action) throws StatusException {
+      InodeId parent, ByteString name, DentryMutation action) throws ErrorCodeException {
     try {
       return action.run();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.EEXIST
           || e.errorCode() == ErrorCode.ENOENT
-          || InDoubtRequests.isInDoubt(e)) { // it may have been applied
+          || BlockReservationRetryQueue.isInDoubt(e)) { // it may have been applied
         names.invalidate(parent, name);
       }
       throw e;
@@ -115,7 +115,8 @@ public final class NamespaceMutator {
    * dropped before the removal ends, because opens from the cache are allowed again after that.
    */
   private MutationSender.MutationResult removing(
-      MetadataCache.@Nullable LookupResult previous, DentryMutation action) throws StatusException {
+      MetadataCache.@Nullable LookupResult previous, DentryMutation action)
+      throws ErrorCodeException {
     return meta.removing(
         previous != null && previous.isLeased()
             ? new MetaClient.RemovalTarget(previous.child())
@@ -130,7 +131,7 @@ public final class NamespaceMutator {
   }
 
   /** Creates a file, which stays open until {@link NamespaceClient#close}. */
-  public Attributes createOpen(Create.Builder create) throws StatusException {
+  public Attributes createOpen(Create.Builder create) throws ErrorCodeException {
     return created(
         create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
   }
@@ -161,7 +162,7 @@ public final class NamespaceMutator {
     cache.expire(previous.child());
   }
 
-  public void unlink(InodeId parent, ByteString name) throws StatusException {
+  public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     MetadataCache.LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
@@ -179,7 +180,7 @@ public final class NamespaceMutator {
     }
   }
 
-  public void removeDirectory(InodeId parent, ByteString name) throws StatusException {
+  public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     MetadataCache.LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
@@ -198,7 +199,7 @@ public final class NamespaceMutator {
       InodeId parent,
       List<BatchRemover.NamedInode> entries,
       MetaClient.RemovalCall<MutationSender.MutationResult> batch)
-      throws StatusException {
+      throws ErrorCodeException {
     MutationSender.MutationResult changed =
         meta.removing(
             null,
@@ -223,7 +224,7 @@ public final class NamespaceMutator {
     return changed;
   }
 
-  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws StatusException {
+  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws ErrorCodeException {
     Link.Builder link =
         Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
@@ -234,29 +235,29 @@ public final class NamespaceMutator {
   }
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws StatusException {
+      throws ErrorCodeException {
     rename(parent, name, newParent, newName, mutation()::setRename);
   }
 
   /**
    * Renames an entry unless the new name exists.
    *
-   * @throws StatusException EEXIST if it exists; EINVAL if the metaserver is too old to support
+   * @throws ErrorCodeException EEXIST if it exists; EINVAL if the metaserver is too old to support
    *     this
    */
   public void renameNoReplace(
       InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws StatusException {
+      throws ErrorCodeException {
     rename(parent, name, newParent, newName, mutation()::setRenameToNew);
   }
 
   /**
    * Atomically exchanges two entries.
    *
-   * @throws StatusException EINVAL if the metaserver is too old to support this
+   * @throws ErrorCodeException EINVAL if the metaserver is too old to support this
    */
   public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
-      throws StatusException {
+      throws ErrorCodeException {
     rename(parent, name, otherParent, otherName, mutation()::setExchange);
   }
 
@@ -266,7 +267,7 @@ public final class NamespaceMutator {
       InodeId newParent,
       ByteString newName,
       Function<Rename.Builder, MutateRequest.Builder> request)
-      throws StatusException {
+      throws ErrorCodeException {
     MetadataCache.LookupResult moved = names.find(parent, name);
     MetadataCache.LookupResult replaced = names.find(newParent, newName);
     Rename.Builder rename =
@@ -282,9 +283,9 @@ public final class NamespaceMutator {
       if (!mutation.hasExchange()) {
         expireRemoved(replaced);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       boolean isUnknown = e.errorCode() == ErrorCode.BAD_REQUEST && !mutation.hasRename();
-      throw isUnknown ? new StatusException(ErrorCode.EINVAL) : e;
+      throw isUnknown ? new ErrorCodeException(ErrorCode.EINVAL) : e;
     } finally {
       cache.invalidate(parent);
       cache.invalidate(newParent);

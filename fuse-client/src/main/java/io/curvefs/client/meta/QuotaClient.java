@@ -1,8 +1,8 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.GetQuotas;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Quota;
@@ -46,10 +46,11 @@ public final class QuotaClient {
    *
    * @param directories the directories to query; empty for all
    */
-  public QuotaUsageReport count(Collection<Long> directories, Duration max) throws StatusException {
+  public QuotaUsageReport count(Collection<Long> directories, Duration max)
+      throws ErrorCodeException {
     GetQuotas get = GetQuotas.newBuilder().addAllDirectories(directories).build();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
-    for (GroupId group : routes.groups()) {
+    for (RaftGroupId group : routes.groups()) {
       replies.add(
           meta.send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
     }
@@ -81,7 +82,7 @@ public final class QuotaClient {
    *
    * @param quota the new quota, or null to remove it
    */
-  public void set(InodeId directory, @Nullable Quota quota) throws StatusException {
+  public void set(InodeId directory, @Nullable Quota quota) throws ErrorCodeException {
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.value());
     if (quota != null) {
       set.setQuota(quota);
@@ -92,7 +93,7 @@ public final class QuotaClient {
   /**
    * Starts a background recount of a directory's content against its quotas, as {@link #set} does.
    */
-  public void recount(InodeId directory) throws StatusException {
+  public void recount(InodeId directory) throws ErrorCodeException {
     Recount.Builder recount = Recount.newBuilder().setDirectory(directory.value());
     meta.mutations().change(directory, MutateRequest.newBuilder().setRecount(recount));
   }

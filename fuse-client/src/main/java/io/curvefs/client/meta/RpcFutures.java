@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -10,18 +10,18 @@ import java.util.concurrent.ExecutionException;
 final class RpcFutures {
   private RpcFutures() {}
 
-  static <T> T await(CompletableFuture<T> answer) throws StatusException {
+  static <T> T await(CompletableFuture<T> answer) throws ErrorCodeException {
     try {
       return answer.get();
     } catch (ExecutionException e) {
       Throwable cause = RpcErrors.unwrap(e);
-      if (cause instanceof StatusException refused) {
+      if (cause instanceof ErrorCodeException refused) {
         throw refused;
       }
       throw new IllegalStateException(cause);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.EINTR);
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 }

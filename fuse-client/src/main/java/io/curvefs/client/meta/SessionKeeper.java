@@ -3,8 +3,8 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -78,7 +78,7 @@ final class SessionKeeper implements AutoCloseable {
    * deleted or the token was rejected.
    */
   @GuardedBy("this")
-  private @Nullable StatusException fatalError;
+  private @Nullable ErrorCodeException fatalError;
 
   @GuardedBy("this")
   private boolean closed;
@@ -87,7 +87,7 @@ final class SessionKeeper implements AutoCloseable {
   static final class ClientSession {
     final SessionId id;
     private final Duration lease;
-    private final Map<GroupId, SessionSlots> slots = new ConcurrentHashMap<>();
+    private final Map<RaftGroupId, SessionRequestSlots> slots = new ConcurrentHashMap<>();
     private volatile long leaseEnd;
 
     ClientSession(SessionId id, Duration lease, long sentAt) {
@@ -110,8 +110,8 @@ final class SessionKeeper implements AutoCloseable {
       return leaseEnd;
     }
 
-    SessionSlots slots(GroupId group) {
-      return slots.computeIfAbsent(group, g -> new SessionSlots());
+    SessionRequestSlots slots(RaftGroupId group) {
+      return slots.computeIfAbsent(group, g -> new SessionRequestSlots());
     }
   }
 
@@ -148,7 +148,7 @@ final class SessionKeeper implements AutoCloseable {
    *
    * @param operationTimeout how long an operation waits for a routing refresh
    */
-  void start(Deadline deadline, Duration operationTimeout) throws StatusException {
+  void start(Deadline deadline, Duration operationTimeout) throws ErrorCodeException {
     refreshRouting(deadline);
     routes.setRefresher(() -> refreshRouting(Deadline.in(operationTimeout)));
     ClientSession session = register(deadline);
@@ -157,7 +157,7 @@ final class SessionKeeper implements AutoCloseable {
     thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
   }
 
-  private void refreshRouting(Deadline deadline) throws StatusException {
+  private void refreshRouting(Deadline deadline) throws ErrorCodeException {
     long before;
     synchronized (refreshing) {
       before = refreshes;
@@ -177,10 +177,10 @@ final class SessionKeeper implements AutoCloseable {
   /**
    * Fetches the current routing without applying it.
    *
-   * @throws StatusException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another now
-   *     has its name
+   * @throws ErrorCodeException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another
+   *     now has its name
    */
-  Routing latestRouting(Deadline deadline) throws StatusException {
+  Routing latestRouting(Deadline deadline) throws ErrorCodeException {
     Routing latest =
         callCoordinator(
                 CoordinateRequest.newBuilder()
@@ -189,7 +189,7 @@ final class SessionKeeper implements AutoCloseable {
             .getRouting();
     String uuid = routes.fileSystem().getUuid();
     if (!uuid.isEmpty() && !uuid.equals(latest.getFileSystem().getUuid())) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.NO_SUCH_FILE_SYSTEM,
           "file system '"
               + fileSystem
@@ -198,7 +198,7 @@ final class SessionKeeper implements AutoCloseable {
     return latest;
   }
 
-  private ClientSession register(Deadline deadline) throws StatusException {
+  private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = LeaseClock.nanos();
     CoordinateReply reply =
         callCoordinator(
@@ -225,24 +225,25 @@ final class SessionKeeper implements AutoCloseable {
   /**
    * Returns the current session, waiting for one if necessary.
    *
-   * @throws StatusException BUSY if the lease was lost and there is no new session by the deadline;
-   *     NO_SUCH_FILE_SYSTEM if there will never be one
+   * @throws ErrorCodeException BUSY if the lease was lost and there is no new session by the
+   *     deadline; NO_SUCH_FILE_SYSTEM if there will never be one
    */
-  synchronized ClientSession current(Deadline deadline) throws StatusException {
+  synchronized ClientSession current(Deadline deadline) throws ErrorCodeException {
     while (current == null || !current.isCurrent()) {
       if (fatalError != null) {
-        throw new StatusException(fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
+        throw new ErrorCodeException(
+            fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
       }
       long millis = deadline.left().toMillis();
       if (closed || millis <= 0) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.BUSY, "the session with the metaservers at " + routes + " is lost");
       }
       try {
         wait(Math.max(1, millis));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new StatusException(ErrorCode.EINTR);
+        throw new ErrorCodeException(ErrorCode.EINTR);
       }
     }
     return current;
@@ -282,7 +283,7 @@ final class SessionKeeper implements AutoCloseable {
   synchronized void markExpired(SessionId id) {
     if (current != null && current.id.equals(id)) {
       log.warn("session {} has expired; registering a new one", id);
-      current.slots.values().forEach(SessionSlots::expire);
+      current.slots.values().forEach(SessionRequestSlots::expire);
       current = null;
       heartbeatNow();
     }
@@ -341,7 +342,7 @@ final class SessionKeeper implements AutoCloseable {
         refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
       }
       onHeartbeat.accept(session);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
         markExpired(session.id);
       } else {
@@ -359,7 +360,7 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
-      throws StatusException {
+      throws ErrorCodeException {
     request.setCluster(ClusterIdTag.of(routes.cluster()));
     return RpcFutures.await(
         requests.send(
@@ -389,7 +390,7 @@ final class SessionKeeper implements AutoCloseable {
             CoordinateRequest.newBuilder()
                 .setCloseSession(CloseSessionRequest.newBuilder().setSession(session.id.value())),
             Deadline.in(Duration.ofSeconds(3)));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         log.info("cannot close session {}; it will expire: {}", session.id, e.getMessage());
       }
     }

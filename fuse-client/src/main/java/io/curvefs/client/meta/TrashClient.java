@@ -1,9 +1,9 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListTrash;
@@ -31,7 +31,7 @@ public final class TrashClient {
     this.routes = routes;
   }
 
-  private CompletableFuture<ReadReply> send(GroupId group, ListTrash.Builder list) {
+  private CompletableFuture<ReadReply> send(RaftGroupId group, ListTrash.Builder list) {
     return meta.send(group, ReadRequest.newBuilder().setListTrash(list), 0);
   }
 
@@ -39,9 +39,9 @@ public final class TrashClient {
    * Returns the directories from which entries were moved to the trash, except directories that are
    * in the trash themselves. The result may include directories that no longer exist.
    */
-  public List<InodeId> directories() throws StatusException {
+  public List<InodeId> directories() throws ErrorCodeException {
     Set<Long> found = new TreeSet<>();
-    for (GroupId group : routes.groups()) {
+    for (RaftGroupId group : routes.groups()) {
       ByteString after = ByteString.EMPTY;
       do {
         ReadReply reply = RpcFutures.await(send(group, ListTrash.newBuilder().setAfter(after)));
@@ -67,13 +67,13 @@ public final class TrashClient {
   /**
    * Returns the trashed inodes that had a given name in a directory, most recently removed first.
    */
-  public List<Inode> named(InodeId directory, ByteString name) throws StatusException {
+  public List<Inode> named(InodeId directory, ByteString name) throws ErrorCodeException {
     return names(ListTrash.newBuilder().setParent(directory.value()).setName(name)).next();
   }
 
   private TrashEntryIterator names(ListTrash.Builder list) {
     List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
-    for (GroupId group : routes.groups()) {
+    for (RaftGroupId group : routes.groups()) {
       pages.add(
           new TrashEntryIterator.GroupCursor(after -> send(group, list.clone().setAfter(after))));
     }
@@ -85,10 +85,10 @@ public final class TrashClient {
    * restored empty.
    *
    * @param inodes at most {@link #INODES_MAX}; those of one Raft group are restored in one step
-   * @throws StatusException EEXIST if a name is in use, ESTALE if the directory does not exist,
+   * @throws ErrorCodeException EEXIST if a name is in use, ESTALE if the directory does not exist,
    *     ENOENT if an inode is no longer in the trash
    */
-  public void restore(InodeId directory, Collection<InodeId> inodes) throws StatusException {
+  public void restore(InodeId directory, Collection<InodeId> inodes) throws ErrorCodeException {
     Restore.Builder restore = Restore.newBuilder().setParent(directory.value());
     inodes.forEach(inode -> restore.addInodes(inode.value()));
     meta.mutations().change(directory, MutateRequest.newBuilder().setRestore(restore));
@@ -100,7 +100,7 @@ public final class TrashClient {
    *
    * @param inodes between 1 and {@link #INODES_MAX} inodes of one Raft group
    */
-  public void empty(List<Inode> inodes) throws StatusException {
+  public void empty(List<Inode> inodes) throws ErrorCodeException {
     EmptyTrash.Builder empty = EmptyTrash.newBuilder();
     for (Inode inode : inodes) {
       empty
@@ -113,7 +113,7 @@ public final class TrashClient {
   }
 
   /** Returns the Raft group that stores an inode. */
-  public GroupId groupOf(InodeId inode) throws StatusException {
+  public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import java.util.ArrayDeque;
@@ -39,7 +39,7 @@ public final class TrashEntryIterator {
       this.next = source.apply(ByteString.EMPTY);
     }
 
-    @Nullable Inode first() throws StatusException {
+    @Nullable Inode first() throws ErrorCodeException {
       while (buffered.isEmpty() && next != null) {
         ReadReply page = RpcFutures.await(next);
         buffered.addAll(page.getInodesList());
@@ -57,7 +57,7 @@ public final class TrashEntryIterator {
    * Returns all inodes that had the next name, most recently removed first. Empty if there are no
    * more names.
    */
-  public List<Inode> next() throws StatusException {
+  public List<Inode> next() throws ErrorCodeException {
     ByteString least = null;
     for (GroupCursor group : groups) {
       Inode first = group.first();

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetSpace;
 import io.curvefs.proto.GetUsage;
@@ -26,11 +26,11 @@ final class UsageAggregator {
   }
 
   /** See {@link MetaClient#usage}. */
-  MetaClient.FileSystemUsage of(String poolSet) throws StatusException {
+  MetaClient.FileSystemUsage of(String poolSet) throws ErrorCodeException {
     FileSystem fileSystem = routes.fileSystem();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     List<CompletableFuture<ReadReply>> spaces = new ArrayList<>();
-    for (GroupId group : routes.groups()) {
+    for (RaftGroupId group : routes.groups()) {
       replies.add(
           meta.send(group, ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()), 0));
       if (fileSystem.hasVolumeStorage()) {
@@ -52,7 +52,7 @@ final class UsageAggregator {
 
   private static MetaClient.FileSystemUsage onVolumes(
       VolumeStorage storage, String poolSet, List<CompletableFuture<ReadReply>> spaces, long inodes)
-      throws StatusException {
+      throws ErrorCodeException {
     long used = 0;
     for (CompletableFuture<ReadReply> reply : spaces) {
       for (SpaceUsage space : RpcFutures.await(reply).getSpaceList()) {

@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -17,7 +17,7 @@ final class BacklogStatusFormat {
 
   private BacklogStatusFormat() {}
 
-  static String of(WriteBackUsage staged) {
+  static String of(WriteBackBacklogStats staged) {
     String failure = staged.failure() == null ? "" : staged.failure().replace('\n', ' ');
     List<String> lines = new ArrayList<>();
     lines.add(Long.toString(staged.files()));
@@ -30,13 +30,13 @@ final class BacklogStatusFormat {
     return String.join("\n", lines);
   }
 
-  static Optional<MountHandle.BacklogStatus> parse(String text) {
+  static Optional<MountControlClient.BacklogStatus> parse(String text) {
     String[] lines = text.split("\n", -1);
     if (lines.length < LINES) {
       return Optional.empty();
     }
     return Optional.of(
-        new MountHandle.BacklogStatus(
+        new MountControlClient.BacklogStatus(
             Long.parseLong(lines[0]),
             Long.parseLong(lines[1]),
             lines[2],

@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.FileIoProvider;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -27,7 +27,7 @@ interface DataPath extends AutoCloseable {
   }
 
   /** Returns the cache tiers that a warmup fills, or null if there are none. */
-  @Nullable WarmupTiers tiers();
+  @Nullable WarmupCacheAccess tiers();
 
   /**
    * Drops the caches.

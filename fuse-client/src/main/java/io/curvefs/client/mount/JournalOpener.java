@@ -1,8 +1,8 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.file.writeback.journal.Journal;
-import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
@@ -76,7 +76,7 @@ final class JournalOpener {
   private Journal openWanted(Path own) throws IOException {
     try {
       return open(own);
-    } catch (DaemonThreads.WorkTimeoutException e) {
+    } catch (AbandonableCallRunner.WorkTimeoutException e) {
       throw new IOException(
           e.getMessage()
               + ": check the disk, choose another with -o writeback_dir=DIR, or mount without writeback",
@@ -91,7 +91,7 @@ final class JournalOpener {
   private @Nullable Journal openLeftover(Path own) throws IOException {
     try {
       return needsUpload(own) ? openUnlessInUse(own) : null;
-    } catch (DaemonThreads.WorkTimeoutException e) {
+    } catch (AbandonableCallRunner.WorkTimeoutException e) {
       log.warn(
           "{}. If an earlier mount with -o writeback left data there, it is not uploaded"
               + " now, and will later overwrite data written in the meantime: mount again once"
@@ -149,7 +149,7 @@ final class JournalOpener {
         return journal;
       }
       journal.close();
-      if (callWithTimeout(elsewhere, () -> SegmentDirectory.bytesIn(elsewhere)) == 0) {
+      if (callWithTimeout(elsewhere, () -> JournalSegmentDirectory.bytesIn(elsewhere)) == 0) {
         registry.unregister(elsewhere); // everything was uploaded, and no process can add more
       }
     } catch (IOException e) {
@@ -160,7 +160,7 @@ final class JournalOpener {
 
   private void warnOfOtherJournal(Path journal) {
     try {
-      if (callWithTimeout(journal, () -> SegmentDirectory.bytesIn(journal)) > 0) {
+      if (callWithTimeout(journal, () -> JournalSegmentDirectory.bytesIn(journal)) > 0) {
         log.warn(
             "{} also holds data to upload: unless another process is uploading it, mount"
                 + " again after the current journal is uploaded",
@@ -172,7 +172,7 @@ final class JournalOpener {
   }
 
   private boolean needsUpload(Path directory) throws IOException {
-    long left = callWithTimeout(directory, () -> SegmentDirectory.bytesIn(directory));
+    long left = callWithTimeout(directory, () -> JournalSegmentDirectory.bytesIn(directory));
     if (left > 0 && options.readOnly()) {
       log.warn(
           "{} holds {} bytes that an earlier mount of '{}' on this host has not uploaded; a"
@@ -187,14 +187,14 @@ final class JournalOpener {
 
   /** Runs a short file system check with a timeout. */
   private <T> T callWithTimeout(Path directory, Callable<T> call) throws IOException {
-    return await(directory, DaemonThreads.start("writeback-open", call));
+    return await(directory, AbandonableCallRunner.start("writeback-open", call));
   }
 
   private <T> T await(Path directory, CompletableFuture<T> result) throws IOException {
     try {
-      return DaemonThreads.await(
+      return AbandonableCallRunner.await(
           "the disk of write-back journal " + directory, result, DISK_TIMEOUT);
-    } catch (DaemonThreads.WorkTimeoutException e) {
+    } catch (AbandonableCallRunner.WorkTimeoutException e) {
       // several such timeouts would exceed the time allowed between progress reports
       progress.run();
       throw e;
@@ -204,25 +204,26 @@ final class JournalOpener {
   private @Nullable Journal openUnlessInUse(Path directory) throws IOException {
     try {
       return open(directory);
-    } catch (SegmentDirectory.InUseException e) {
+    } catch (JournalSegmentDirectory.InUseException e) {
       log.info("journal {} is in use by another process, which uploads it", directory);
       return null;
     }
   }
 
-  private SegmentDirectory openSegments(Path directory) throws IOException {
-    CompletableFuture<SegmentDirectory> opening =
-        DaemonThreads.start("writeback-open", () -> SegmentDirectory.open(directory));
+  private JournalSegmentDirectory openSegments(Path directory) throws IOException {
+    CompletableFuture<JournalSegmentDirectory> opening =
+        AbandonableCallRunner.start(
+            "writeback-open", () -> JournalSegmentDirectory.open(directory));
     try {
       return await(directory, opening);
-    } catch (DaemonThreads.WorkTimeoutException e) {
+    } catch (AbandonableCallRunner.WorkTimeoutException e) {
       // otherwise it would stay locked until this process exits
       opening.thenAccept(JournalOpener::close);
       throw e;
     }
   }
 
-  private static void close(SegmentDirectory late) {
+  private static void close(JournalSegmentDirectory late) {
     try {
       late.close();
     } catch (IOException e) {
@@ -231,7 +232,7 @@ final class JournalOpener {
   }
 
   private Journal open(Path directory) throws IOException {
-    SegmentDirectory segments = openSegments(directory);
+    JournalSegmentDirectory segments = openSegments(directory);
     try {
       UUID uuid = UUID.fromString(fileSystem.getUuid());
       return Journal.open(

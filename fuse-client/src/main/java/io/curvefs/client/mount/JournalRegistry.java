@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.file.writeback.journal.SegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileAlreadyExistsException;
@@ -53,13 +53,13 @@ final class JournalRegistry {
     if (registered().contains(journal)) {
       return;
     }
-    SegmentDirectory.createDurably(links);
+    JournalSegmentDirectory.createDurably(links);
     try {
       Files.createSymbolicLink(links.resolve(prefix + hash(journal)), journal);
     } catch (FileAlreadyExistsException e) {
       return; // created by a mount that is starting concurrently
     }
-    SegmentDirectory.force(links);
+    JournalSegmentDirectory.force(links);
   }
 
   /** Returns the registered journals. */

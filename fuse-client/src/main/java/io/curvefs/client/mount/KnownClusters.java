@@ -2,7 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.runtime.rpc.HostPort;
@@ -77,12 +77,14 @@ public final class KnownClusters {
    * Adds a hint to a NO_SUCH_FILE_SYSTEM error if a different cluster now responds at these
    * addresses. Returns other errors unchanged.
    */
-  public StatusException explain(StatusException refused, List<HostPort> servers) {
+  public ErrorCodeException explain(ErrorCodeException refused, List<HostPort> servers) {
     if (refused.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
       return refused;
     }
     return otherCluster(servers)
-        .map(other -> new StatusException(refused.errorCode(), other + "; " + refused.getMessage()))
+        .map(
+            other ->
+                new ErrorCodeException(refused.errorCode(), other + "; " + refused.getMessage()))
         .orElse(refused);
   }
 

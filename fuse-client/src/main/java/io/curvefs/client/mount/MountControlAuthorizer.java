@@ -1,9 +1,9 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.vfs.ControlAttributes.CallerCredentials;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,7 +23,7 @@ final class MountControlAuthorizer {
   /** Supplies the current attributes of the mount's root directory. */
   @FunctionalInterface
   interface RootAttributeSource {
-    Attributes attributes() throws StatusException;
+    Attributes attributes() throws ErrorCodeException;
   }
 
   /**
@@ -44,11 +44,11 @@ final class MountControlAuthorizer {
   /**
    * Checks that the caller is authorized.
    *
-   * @throws StatusException EACCES if it is not
+   * @throws ErrorCodeException EACCES if it is not
    */
-  void require(CallerCredentials caller) throws StatusException {
+  void require(CallerCredentials caller) throws ErrorCodeException {
     if (caller.uid() != 0 && caller.uid() != mountUid && !mayWrite(caller, root.attributes())) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EACCES,
           "only root, the user who mounted, and users with write access to the root"
               + " directory may do this");

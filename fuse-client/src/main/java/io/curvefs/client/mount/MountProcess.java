@@ -3,12 +3,12 @@ package io.curvefs.client.mount;
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.UploadBacklog;
-import io.curvefs.client.file.WriteBackUsage;
-import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
 import io.curvefs.client.meta.Attributes;
@@ -22,9 +22,9 @@ import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
@@ -77,9 +77,9 @@ public final class MountProcess implements AutoCloseable {
   private final MountTable.MountEntry entry;
   private final DataPath path;
   private final FileIoProvider data;
-  private final FinalFlush finalFlush;
+  private final UnmountFlusher finalFlush;
   private final Vfs vfs;
-  private final MountWarmup warmup;
+  private final MountWarmupController warmup;
   private final CountDownLatch ended = new CountDownLatch(1);
 
   /**
@@ -94,13 +94,13 @@ public final class MountProcess implements AutoCloseable {
    * @throws IOException with a one-line message that names the problem and the fix
    */
   public MountProcess(
-      MountSpec spec,
+      MountSourceAddress spec,
       Path mountPoint,
       MountOptions options,
       PrometheusMeterRegistry registry,
       StartupListener listener)
       throws IOException {
-    this.mountPoint = MountPoint.prepare(mountPoint);
+    this.mountPoint = MountPointOperations.prepare(mountPoint);
     if (options.diskCache().bytesMax() > 0) {
       requireOutside(options.diskCache().directories(), "cache_dir");
     }
@@ -125,9 +125,9 @@ public final class MountProcess implements AutoCloseable {
       }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
       MemoryBudget budget = MemoryBudget.of(options, memoryBytes(), fileSystem.hasVolumeStorage());
-      PagePool pool = opened(new BufferMemory(budget.totalBytes())).pool();
-      WriteBuffer writeBuffer =
-          new WriteBuffer(pool, budget.writeBytes(), bufferWaitTimeout(options));
+      PagePool pool = opened(new MmapPageMemory(budget.totalBytes())).pool();
+      DirtyMemoryLimiter writeBuffer =
+          new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
       Vfs.KernelCacheState seen = new Vfs.KernelCacheState(options.meta().knownFiles());
       if (fileSystem.hasVolumeStorage()) {
         warn(listener, OptionWarnings.onVolumes(options));
@@ -146,13 +146,14 @@ public final class MountProcess implements AutoCloseable {
                       listener::onProgress));
       warn(listener, path.warnings());
       this.data = path.fileIoProvider();
-      this.finalFlush = new FinalFlush(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
+      this.finalFlush =
+          new UnmountFlusher(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
       UploadBacklog backlog = data.backlog();
-      meta.reportJournalBytes(() -> backlog.staged().map(WriteBackUsage::bytes).orElse(0L));
+      meta.reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
       InodeId root = root(namespace, options);
       this.warmup =
           opened(
-              new MountWarmup(
+              new MountWarmupController(
                   namespace,
                   path,
                   root,
@@ -161,8 +162,8 @@ public final class MountProcess implements AutoCloseable {
                   budget.transferBytes(),
                   registry));
       TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
-      MountControl control =
-          new MountControl(
+      MountControlHandler control =
+          new MountControlHandler(
               path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
@@ -178,7 +179,7 @@ public final class MountProcess implements AutoCloseable {
       opened(trees).serve(new TreeServices(namespace, vfs));
       vfs.setOpenListener(warmup);
       path.register(registry);
-      MountStatistics statistics = new MountStatistics(registry);
+      MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
       statistics.register(writeBuffer, vfs, accessLog);
       statistics.register(data.backlog(), options.writeback());
       this.fuse =
@@ -205,7 +206,7 @@ public final class MountProcess implements AutoCloseable {
           MountTable.at(this.mountPoint)
               .orElseThrow(() -> new IOException(this.mountPoint + " was unmounted immediately"));
       if (budget.streamBytes() > 0) {
-        KernelReadAhead.raise(entry.device());
+        KernelReadAheadTuner.raise(entry.device());
       }
       warmup.start();
       mounted = true;
@@ -253,13 +254,15 @@ public final class MountProcess implements AutoCloseable {
    */
   private static Duration bufferWaitTimeout(MountOptions options) {
     Duration put =
-        S3Limits.DEFAULTS.withTotalTimeout(options.objectStoreMax()).progressingPutTimeout();
+        S3ConnectionLimits.DEFAULTS
+            .withTotalTimeout(options.objectStoreMax())
+            .progressingPutTimeout();
     Duration commit = options.meta().operationMax().multipliedBy(2);
     return (put.compareTo(commit) > 0 ? put : commit).plus(BUFFER_WAIT_MARGIN);
   }
 
-  private MetaClient connect(MountSpec spec, MountOptions options, MeterRegistry registry)
-      throws StatusException {
+  private MetaClient connect(MountSourceAddress spec, MountOptions options, MeterRegistry registry)
+      throws ErrorCodeException {
     Session description =
         Session.newBuilder()
             .setHost(hostName())
@@ -280,7 +283,7 @@ public final class MountProcess implements AutoCloseable {
               registry);
       clusters.recordCluster(spec.servers(), meta.cluster());
       return meta;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       throw clusters.explain(e, spec.servers());
     }
   }
@@ -328,7 +331,7 @@ public final class MountProcess implements AutoCloseable {
       }
       try {
         at = namespace.child(at, ByteString.copyFrom(FileNameCodec.bytes(name)));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new IOException(
             "option subdir=" + options.subDirectory() + ": '" + name + "': " + e.getMessage(), e);
       }
@@ -370,10 +373,10 @@ public final class MountProcess implements AutoCloseable {
     leaveBacklog = true;
     if (!isStillMounted()) {
       log.info("{} is already unmounted; exiting", mountPoint);
-    } else if (!MountPoint.unmount(mountPoint)) {
+    } else if (!MountPointOperations.unmount(mountPoint)) {
       log.warn("{} is in use; detaching it (lazy unmount)", mountPoint);
       finalFlush.run();
-      MountPoint.detach(mountPoint);
+      MountPointOperations.detach(mountPoint);
     }
     if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
       log.warn("files of {} are still open; I/O on them will fail", mountPoint);
@@ -449,7 +452,8 @@ public final class MountProcess implements AutoCloseable {
             part.close();
             return true;
           };
-      DaemonThreads.await(name, DaemonThreads.start("mount-end", closing), CLOSE_TIMEOUT);
+      AbandonableCallRunner.await(
+          name, AbandonableCallRunner.start("mount-end", closing), CLOSE_TIMEOUT);
     } catch (IOException e) {
       log.warn("closing {} failed", name, e);
     }

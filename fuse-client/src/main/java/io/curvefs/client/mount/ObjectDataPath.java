@@ -1,32 +1,32 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.BlockSource;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memcached.MemcachedOptions;
-import io.curvefs.cache.memcached.MemcachedServer;
 import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memcached.WeightedMemcachedAddress;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.file.WriteBuffer;
 import io.curvefs.client.file.object.BlockSinkProvider;
-import io.curvefs.client.file.object.ObjectIoProvider;
+import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
-import io.curvefs.objectstore.JournalClaimingStore;
+import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
@@ -67,7 +67,7 @@ final class ObjectDataPath implements DataPath {
   private final @Nullable DiskTier disk;
   private final MemcachedTier memcached;
   private final TieredBlockCache cache;
-  private final ObjectIoProvider data;
+  private final ObjectFileIoProvider data;
 
   /**
    * Opens the data path to the file system's bucket.
@@ -80,7 +80,7 @@ final class ObjectDataPath implements DataPath {
       Path mountPoint,
       MountOptions options,
       MemoryBudget budget,
-      WriteBuffer writeBuffer,
+      DirtyMemoryLimiter writeBuffer,
       FileDataListener listener,
       Runnable progress)
       throws IOException {
@@ -90,20 +90,21 @@ final class ObjectDataPath implements DataPath {
     PagePool pool = writeBuffer.pool();
     boolean opened = false;
     try {
-      ObjectStore store = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
+      ObjectStore store =
+          opened(bucket(fileSystem, new BucketLocationSupplier(this.fileSystem), options));
       Journal journal = new JournalOpener(options, fileSystem, mountPoint, progress).open();
       this.objects =
           journal == null
               ? store
               : opened(
-                  new JournalClaimingStore(
+                  new JournalClaimingObjectStore(
                       store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
       this.memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
-      BlockSource bucket = ObjectIoProvider.source(objects, fileSystem.getUuid());
-      BlockSource source = journal == null ? bucket : Writeback.source(journal, bucket);
+      CacheMissBlockLoader bucket = ObjectFileIoProvider.source(objects, fileSystem.getUuid());
+      CacheMissBlockLoader source = journal == null ? bucket : Writeback.source(journal, bucket);
       MemoryTier memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
       TieredCacheOptions tiers =
@@ -118,7 +119,9 @@ final class ObjectDataPath implements DataPath {
         opened(journal); // closed after its writers, and before the cache, whose threads read it
       }
       if (options.memcached()) {
-        namespace.meta().onCacheKey(key -> memcached.signWith(key, OpenSslGcmTag.fastest()));
+        namespace
+            .meta()
+            .onCacheKey(key -> memcached.signWith(key, OpenSslGcmTagCalculator.fastest()));
         namespace.meta().onCacheServers(servers -> memcached.setServers(members(servers)));
       }
       BlockSinkProvider.SinkProviderFactory places =
@@ -128,7 +131,7 @@ final class ObjectDataPath implements DataPath {
                   journal, options.writeback().deadline(), budget.transferBytes() / 4 * 3);
       this.data =
           opened(
-              new ObjectIoProvider(
+              new ObjectFileIoProvider(
                   namespace,
                   objects,
                   cache,
@@ -174,7 +177,7 @@ final class ObjectDataPath implements DataPath {
   }
 
   @Override
-  public WarmupTiers tiers() {
+  public WarmupCacheAccess tiers() {
     return cache.tiers();
   }
 
@@ -189,7 +192,7 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public void register(MeterRegistry registry) {
-    MountStatistics statistics = new MountStatistics(registry);
+    MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
     statistics.register(objects.metrics());
     statistics.register(cache);
     statistics.register(memcached);
@@ -214,7 +217,8 @@ final class ObjectDataPath implements DataPath {
   private static ObjectStore bucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {
-    S3Limits limits = S3Limits.forMount().withTotalTimeout(options.objectStoreMax());
+    S3ConnectionLimits limits =
+        S3ConnectionLimits.forMount().withTotalTimeout(options.objectStoreMax());
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
         S3ObjectStore.open(location, limits.withTotalTimeout(options.startMax()))) {
@@ -233,14 +237,14 @@ final class ObjectDataPath implements DataPath {
     return S3ObjectStore.open(location, limits);
   }
 
-  private static List<MemcachedServer> members(List<CacheServer> servers) {
+  private static List<WeightedMemcachedAddress> members(List<CacheServer> servers) {
     return servers.stream()
         .map(
             server ->
-                new MemcachedServer(
+                new WeightedMemcachedAddress(
                     server.getHost(),
                     server.getPort(),
-                    MemcachedServer.weightOf(server.getWeight())))
+                    WeightedMemcachedAddress.weightOf(server.getWeight())))
         .toList();
   }
 

@@ -1,11 +1,11 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.file.WriteBuffer;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
-import io.curvefs.client.file.volume.VolumeIoProvider;
+import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MountOptions;
@@ -24,7 +24,7 @@ final class VolumeDataPath implements DataPath {
 
   private final RegisteredVolumeOpener volumes;
   private final VolumeMeters meters = new VolumeMeters();
-  private final VolumeIoProvider contents;
+  private final VolumeFileIoProvider contents;
 
   /**
    * Opens the data path to the file system's volumes.
@@ -34,7 +34,7 @@ final class VolumeDataPath implements DataPath {
   VolumeDataPath(
       NamespaceClient namespace,
       MountOptions options,
-      WriteBuffer writeBuffer,
+      DirtyMemoryLimiter writeBuffer,
       FileDataListener listener)
       throws IOException {
     if (options.passthrough()) {
@@ -51,7 +51,7 @@ final class VolumeDataPath implements DataPath {
     }
     this.volumes = new RegisteredVolumeOpener(namespace.meta());
     this.contents =
-        new VolumeIoProvider(
+        new VolumeFileIoProvider(
             namespace,
             options.readOnly() ? volumes : volumes.forWriting(),
             writeBuffer,
@@ -125,7 +125,7 @@ final class VolumeDataPath implements DataPath {
   }
 
   @Override
-  public @Nullable WarmupTiers tiers() {
+  public @Nullable WarmupCacheAccess tiers() {
     return null;
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.client.vfs.ControlXattrs;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -22,7 +22,7 @@ record CallerProcess(TreeCaller credentials, @Nullable ProcessHandle handle) {
   private static final int FSUID = 3;
 
   /** Must be called while the request is pending, so that its thread id is not reused. */
-  static CallerProcess of(ControlAttributes.CallerCredentials caller, boolean acls) {
+  static CallerProcess of(ControlXattrs.CallerCredentials caller, boolean acls) {
     Path thread = Path.of("/proc", Integer.toString(caller.thread()));
     String status = read(thread.resolve("status"));
     List<String> uids = field(status, "Uid");

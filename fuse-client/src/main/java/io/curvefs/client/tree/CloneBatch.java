@@ -3,7 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
@@ -119,7 +119,8 @@ final class CloneBatch {
     }
   }
 
-  private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs) throws StatusException {
+  private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs)
+      throws ErrorCodeException {
     Map<Long, InodeContents> byId = new HashMap<>(2 * ids.size());
     batches.contents(ids, xattrs).forEach(found -> byId.put(found.getInode().getId(), found));
     return byId;
@@ -167,7 +168,7 @@ final class CloneBatch {
     return entry.claim != null && !entry.claim.isFirst();
   }
 
-  private void share(List<PlannedCopy> copies) throws StatusException {
+  private void share(List<PlannedCopy> copies) throws ErrorCodeException {
     List<ShareChunks> unshared = new ArrayList<>();
     for (PlannedCopy copy : copies) {
       ShareChunks.Builder share = ShareChunks.newBuilder().setInode(copy.entry.source.value());
@@ -189,7 +190,7 @@ final class CloneBatch {
    *
    * @return the copies to create
    */
-  private List<PlannedCopy> keepEarlierCopies(List<PlannedCopy> copies) throws StatusException {
+  private List<PlannedCopy> keepEarlierCopies(List<PlannedCopy> copies) throws ErrorCodeException {
     if (!directory.resumed()) {
       return copies;
     }
@@ -214,7 +215,7 @@ final class CloneBatch {
 
   /** Creates the copies in as few requests as their size allows, and returns them. */
   private List<PlannedCopy> create(List<PlannedCopy> copies, @Nullable NewEntry attributes)
-      throws StatusException {
+      throws ErrorCodeException {
     for (int first = 0, end = 0; first < copies.size(); first = end) {
       CreateBatch.Builder batch = newBatch();
       for (int bytes = 0; end < copies.size() && bytes < BatchClient.BYTES; end++) {
@@ -285,7 +286,7 @@ final class CloneBatch {
           copy.template.source().getChunksOmitted()
               ? cloner.cloneData(copy.template, id)
               : copy.template.entry().getInode().getLength());
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       removeCopy(copy.entry);
       if (e.errorCode() == ErrorCode.ENOENT) {
         skip(copy.entry, ErrorCode.ENOENT, "");
@@ -297,7 +298,7 @@ final class CloneBatch {
     }
   }
 
-  private void link(BatchEntry entry) throws StatusException {
+  private void link(BatchEntry entry) throws ErrorCodeException {
     InodeId target = job.newGroup().await(Objects.requireNonNull(entry.claim).file().copy);
     job.checkCancelled();
     removeCopy(entry);
@@ -310,7 +311,7 @@ final class CloneBatch {
     job.count(CloneCounts.OTHERS, 1);
   }
 
-  private void removeCopy(BatchEntry entry) throws StatusException {
+  private void removeCopy(BatchEntry entry) throws ErrorCodeException {
     if (entry.copy != null) {
       directoryIsFinal = false;
       mount.namespace().mutator().unlink(directory.id(), entry.name);

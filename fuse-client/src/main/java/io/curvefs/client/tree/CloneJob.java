@@ -6,7 +6,7 @@ import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.DirectoryEntry;
@@ -55,7 +55,7 @@ final class CloneJob implements TreeJob {
   public void run(TreeJobContext job) throws IOException {
     FileSystem fileSystem = namespace.meta().fileSystem();
     if (fileSystem.hasVolumeStorage()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP,
           "'"
               + fileSystem.getName()
@@ -63,7 +63,7 @@ final class CloneJob implements TreeJob {
     }
     Attributes parent = namespace.freshAttributes(job.directory());
     if (!job.caller().may(parent, TreeCaller.WRITE | TreeCaller.SEARCH)) {
-      throw new StatusException(ErrorCode.EACCES);
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
     int defaultGroup = job.caller().groupIn(parent);
     job.count(CloneCounts.FOUND, 1);
@@ -98,7 +98,7 @@ final class CloneJob implements TreeJob {
               .setName(CloneTemplate.MARKER)
               .setValue(marker));
       copy = new CloneDirectory(made, ByteString.EMPTY, false);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EEXIST) {
         throw e;
       }
@@ -113,36 +113,36 @@ final class CloneJob implements TreeJob {
   /**
    * Returns the existing destination.
    *
-   * @throws StatusException EEXIST unless it is the caller's incomplete clone of the same source
+   * @throws ErrorCodeException EEXIST unless it is the caller's incomplete clone of the same source
    */
-  private InodeId incompleteClone(TreeJobContext job, ByteString marker) throws StatusException {
+  private InodeId incompleteClone(TreeJobContext job, ByteString marker) throws ErrorCodeException {
     InodeId existing = namespace.fetchChild(job.directory(), name);
     try {
       if (namespace.meta().xattr(existing, CloneTemplate.MARKER).equals(marker)) {
         requireResumable(job, existing);
         return existing;
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENODATA) {
         throw e;
       }
     }
-    throw new StatusException(ErrorCode.EEXIST);
+    throw new ErrorCodeException(ErrorCode.EEXIST);
   }
 
   /** Only an owner may fill a directory regardless of its mode, and set its attributes. */
-  private void requireResumable(TreeJobContext job, InodeId existing) throws StatusException {
+  private void requireResumable(TreeJobContext job, InodeId existing) throws ErrorCodeException {
     Attributes directory = namespace.freshAttributes(existing);
     if (!directory.isDirectory()) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     if (!job.caller().owns(directory.uid())) {
-      throw new StatusException(ErrorCode.EACCES);
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
   }
 
   private InodeId makeDirectory(TreeJobContext job, InodeId parent, ByteString entry)
-      throws StatusException {
+      throws ErrorCodeException {
     CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
     return mount.vfs().make(owner, parent, entry, FileType.DIRECTORY, OWNER_ONLY, 0).id();
   }
@@ -170,7 +170,7 @@ final class CloneJob implements TreeJob {
       template.countLosses(job);
       try {
         if (depth > DEPTH_MAX) {
-          throw new StatusException(ErrorCode.ENAMETOOLONG);
+          throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
         }
         new LargeInodeCloner(mount, job).copyXattrs(template, copy.id());
         int access = TreeCaller.READ | (inode.getEntries() > 0 ? TreeCaller.SEARCH : 0);
@@ -183,7 +183,7 @@ final class CloneJob implements TreeJob {
           }
         }
         newBatch(copy).run(template.entry());
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new TreeJobException(path, e);
       }
     }
@@ -211,10 +211,10 @@ final class CloneJob implements TreeJob {
     }
 
     private ReadReply list(InodeId original, ByteString after, CloneDirectory copy)
-        throws StatusException {
+        throws ErrorCodeException {
       try {
         return namespace.batches().names(original, after, BatchClient.ENTRIES);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {
           throw e;
         }
@@ -241,7 +241,7 @@ final class CloneJob implements TreeJob {
         for (DirectoryEntry entry : entries) {
           InodeId child = new InodeId(entry.getDentry().getChild());
           if (child.equals(top)) { // through a bind mount or a concurrent rename
-            throw new StatusException(ErrorCode.EINVAL, "the destination is inside the source");
+            throw new ErrorCodeException(ErrorCode.EINVAL, "the destination is inside the source");
           } else if (!mountPoints.isEmpty() && mountPoints.contains(copy.pathOf(entry.getName()))) {
             job.skip(
                 copy.pathOf(entry.getName()),
@@ -255,7 +255,7 @@ final class CloneJob implements TreeJob {
         }
         cloneDirectories(directories, copy, earlier, depth + 1);
         files.run(attributes);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new TreeJobException(Objects.requireNonNull(copy.path()), e);
       }
     }
@@ -288,14 +288,15 @@ final class CloneJob implements TreeJob {
         }
         requireResumable(job, earlier);
         return new CloneDirectory(earlier, path, true);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         throw new TreeJobException(path, e);
       }
     }
 
     /** Returns what an earlier run left under the names of a page. */
     private Map<ByteString, InodeId> earlierCopies(
-        CloneDirectory copy, ByteString after, List<DirectoryEntry> page) throws StatusException {
+        CloneDirectory copy, ByteString after, List<DirectoryEntry> page)
+        throws ErrorCodeException {
       Map<ByteString, InodeId> found = new HashMap<>();
       if (!copy.resumed() || page.isEmpty()) {
         return found;

@@ -9,9 +9,9 @@ import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Xattr;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.util.List;
 
 /**
@@ -95,7 +95,7 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
         return chunk.getExtentsList();
       }
     }
-    return ExtentOverlay.of(chunk.getExtentsList()).extentsIn(0, end);
+    return VisibleExtents.of(chunk.getExtentsList()).extentsIn(0, end);
   }
 
   /** Whether the entry holds everything, so that one request creates the complete copy. */
@@ -119,13 +119,13 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
     if (now.getChunksList().equals(entry.getChunksList())) {
       return true;
     }
-    BlockSet unreferenced = new BlockSet();
+    ReferencedObjectSet unreferenced = new ReferencedObjectSet();
     for (IndexedChunk chunk : entry.getChunksList()) {
-      unreferenced.addAll(BlockSet.of(chunk.getChunk().getExtentsList()));
+      unreferenced.addAll(ReferencedObjectSet.of(chunk.getChunk().getExtentsList()));
     }
     for (IndexedChunk chunk : now.getChunksList()) {
       if (chunk.getChunk().getShared()) {
-        unreferenced.removeAll(BlockSet.of(chunk.getChunk().getExtentsList()));
+        unreferenced.removeAll(ReferencedObjectSet.of(chunk.getChunk().getExtentsList()));
       }
     }
     return unreferenced.isEmpty();

@@ -6,7 +6,7 @@ import io.curvefs.client.file.SliceUploader.SliceUpload;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.Acl;
@@ -191,24 +191,24 @@ final class CopyBatcher {
       }
       if (System.nanoTime() - batch.begun > ORPHAN_NANOS_MAX
           && !batch.session.equals(copy.namespace.meta().session())) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.EIO, "the mount lost its session while the copy was stalled");
       }
       for (int attempt = 1; !batch.entries.isEmpty() && !create(batch); attempt++) {
         if (attempt == ATTEMPTS_MAX) {
-          throw new StatusException(
+          throw new ErrorCodeException(
               ErrorCode.EEXIST, "another process keeps creating the same files");
         }
         removeExisting(batch);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       throw new TreeJobException(batch.parent.path(), e);
     } finally {
       copy.added(batch.parent, batch.entries.keySet());
     }
   }
 
-  private void awaitUpload(@Nullable SliceUpload upload) throws StatusException {
+  private void awaitUpload(@Nullable SliceUpload upload) throws ErrorCodeException {
     while (upload != null) {
       try {
         upload.stored().get(1, TimeUnit.SECONDS);
@@ -216,18 +216,18 @@ final class CopyBatcher {
       } catch (TimeoutException e) {
         copy.job.checkCancelled();
       } catch (ExecutionException e) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.EIO,
             "an upload failed: " + Objects.requireNonNullElse(e.getCause(), e).getMessage());
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new StatusException(ErrorCode.EINTR);
+        throw new ErrorCodeException(ErrorCode.EINTR);
       }
     }
   }
 
   /** Returns false if a name is taken. */
-  private boolean create(Batch batch) throws StatusException {
+  private boolean create(Batch batch) throws ErrorCodeException {
     CreateBatch.Builder request = CreateBatch.newBuilder().setParent(batch.parent.id.value());
     batch.entries.values().forEach(pending -> request.addEntries(pending.entry()));
     batch.mayBeApplied = true;
@@ -237,7 +237,7 @@ final class CopyBatcher {
         copy.created(new InodeId(id++), entry.getInode());
       }
       return true;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       batch.mayBeApplied = !REJECTIONS.contains(e.errorCode());
       if (e.errorCode() != ErrorCode.EEXIST) {
         throw e;
@@ -254,7 +254,7 @@ final class CopyBatcher {
       try {
         Attributes existing = copy.vfs.attributes(copy.namespace.fetchChild(parent.id, name));
         copy.unlink(parent, name, existing);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {
           copy.skipOrFail(parent.pathOf(name), e);
           batch.entries.remove(name);

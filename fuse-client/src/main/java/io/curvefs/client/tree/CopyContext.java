@@ -5,7 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -121,7 +121,8 @@ final class CopyContext {
   }
 
   /** Removes an entry that is about to be replaced, if the caller may. */
-  void unlink(CopyDirectory parent, ByteString name, Attributes existing) throws StatusException {
+  void unlink(CopyDirectory parent, ByteString name, Attributes existing)
+      throws ErrorCodeException {
     requireWritable(parent, existing);
     vfs.unlink(parent.id, name);
     vfs.trees().invalidateKernelEntry(parent.id, name);
@@ -129,11 +130,11 @@ final class CopyContext {
   }
 
   /** Looks up a name without following a symbolic link. Returns null if it does not exist. */
-  @Nullable Attributes find(CopyDirectory parent, ByteString name) throws StatusException {
+  @Nullable Attributes find(CopyDirectory parent, ByteString name) throws ErrorCodeException {
     requireAccess(parent, TreeCaller.SEARCH);
     try {
       return vfs.attributes(namespace.child(parent.id, name));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
@@ -146,31 +147,33 @@ final class CopyContext {
    *
    * @param replaced the inode that has the name now, if any
    */
-  void requireWritable(CopyDirectory parent, @Nullable Attributes replaced) throws StatusException {
+  void requireWritable(CopyDirectory parent, @Nullable Attributes replaced)
+      throws ErrorCodeException {
     requireAccess(parent, TreeCaller.WRITE | TreeCaller.SEARCH);
     if (replaced == null) {
       return;
     }
     if (replaced.isDirectory()) {
-      throw new StatusException(ErrorCode.EISDIR, "the destination has a directory of this name");
+      throw new ErrorCodeException(
+          ErrorCode.EISDIR, "the destination has a directory of this name");
     }
     Attributes directory = parent.attributes();
     if (directory.isSticky() && !caller.owns(directory.uid()) && !caller.owns(replaced.uid())) {
-      throw new StatusException(ErrorCode.EPERM);
+      throw new ErrorCodeException(ErrorCode.EPERM);
     }
   }
 
   /** A copied directory has its final mode from the start, which its owner could change. */
-  private void requireAccess(CopyDirectory directory, int access) throws StatusException {
+  private void requireAccess(CopyDirectory directory, int access) throws ErrorCodeException {
     Attributes attributes = directory.attributes();
     if (!caller.may(attributes, access)
         && !(isCopied(directory.id) && caller.owns(attributes.uid()))) {
-      throw new StatusException(ErrorCode.EACCES);
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
   }
 
   /** Returns the attributes of a new inode, reduced to what the caller may set. */
-  Inode restricted(Inode source, CopyDirectory parent) throws StatusException {
+  Inode restricted(Inode source, CopyDirectory parent) throws ErrorCodeException {
     Inode.Builder inode =
         Inode.newBuilder()
             .setType(source.getType())
@@ -207,7 +210,7 @@ final class CopyContext {
       vfs.setAttributes(permissions(existing.id(), wanted));
       vfs.trees().invalidateKernelAttributes(existing.id());
     } else if (existing.mode() != wanted.getMode()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EPERM, "cannot set the mode, because the destination belongs to another user");
     }
   }
@@ -239,12 +242,12 @@ final class CopyContext {
     return Timestamp.newBuilder().setSeconds(seconds).setNanos(nanos).build();
   }
 
-  static boolean concernsOneEntry(StatusException failure) {
+  static boolean concernsOneEntry(ErrorCodeException failure) {
     return ENTRY_ERRORS.contains(failure.errorCode());
   }
 
   /** Reports an entry as skipped, or ends the job if the other entries would fail too. */
-  void skipOrFail(ByteString path, StatusException failure) throws TreeJobException {
+  void skipOrFail(ByteString path, ErrorCodeException failure) throws TreeJobException {
     TreeJobException described = new TreeJobException(path, failure);
     if (!concernsOneEntry(failure)) {
       throw described;

@@ -5,7 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
@@ -45,7 +45,7 @@ final class CopyDestination {
    * Returns a directory below the destination.
    *
    * @param create whether to create missing directories
-   * @throws StatusException ENOTDIR if any of the names is not a directory
+   * @throws ErrorCodeException ENOTDIR if any of the names is not a directory
    */
   CopyDirectory open(List<ByteString> names, boolean create) throws IOException {
     CopyDirectory directory = open.get(names);
@@ -69,11 +69,11 @@ final class CopyDestination {
     Attributes existing = parent.isNew && create ? null : copy.find(parent, name);
     if (existing == null) {
       if (!create) {
-        throw new StatusException(ErrorCode.ENOENT);
+        throw new ErrorCodeException(ErrorCode.ENOENT);
       }
       try {
         return add(names, path, make(parent, name, source), true);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         existing = e.errorCode() == ErrorCode.EEXIST ? copy.find(parent, name) : null;
         if (existing == null) {
           throw e;
@@ -85,9 +85,9 @@ final class CopyDestination {
   }
 
   private static void requireDirectory(ByteString path, Attributes existing)
-      throws StatusException {
+      throws ErrorCodeException {
     if (!existing.isDirectory()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.ENOTDIR,
           "'%s' in the destination is %s"
               .formatted(
@@ -205,7 +205,7 @@ final class CopyDestination {
                 .setMtime(times.getMtime()));
         copy.vfs.trees().invalidateKernelAttributes(id);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       copy.skipOrFail(directory.path(), e);
     }
   }

@@ -3,7 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import java.util.Map;
@@ -50,7 +50,7 @@ final class CopyDirectory {
   }
 
   /** Whether it had no entries at the first call, so that names need not be looked up. */
-  boolean wasEmpty() throws StatusException {
+  boolean wasEmpty() throws ErrorCodeException {
     if (wasEmpty == null) {
       wasEmpty = isNew || namespace.batches().list(id, ByteString.EMPTY, 1).getEntriesCount() == 0;
     }
@@ -66,14 +66,14 @@ final class CopyDirectory {
     return path.isEmpty() ? name : path.concat(SLASH).concat(name);
   }
 
-  Attributes attributes() throws StatusException {
+  Attributes attributes() throws ErrorCodeException {
     if (System.nanoTime() - fetchedAt > ATTRIBUTES_NANOS) {
       refresh();
     }
     return attributes;
   }
 
-  void refresh() throws StatusException {
+  void refresh() throws ErrorCodeException {
     attributes = namespace.attributes(id);
     fetchedAt = System.nanoTime();
   }

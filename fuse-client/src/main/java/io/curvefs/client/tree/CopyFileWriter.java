@@ -5,7 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
@@ -79,7 +79,7 @@ final class CopyFileWriter {
           try {
             first.run();
             file.publish();
-          } catch (StatusException e) {
+          } catch (ErrorCodeException e) {
             copy.skipOrFail(file.parent.pathOf(file.name), e);
           }
         },
@@ -121,7 +121,7 @@ final class CopyFileWriter {
       CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
       try {
         handle = vfs.createOpen(owner, parent.id, temporary, OWNER_ONLY).handle();
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EEXIST) {
           throw e;
         }
@@ -150,7 +150,7 @@ final class CopyFileWriter {
       vfs.flushOnClose(handle);
       vfs.trees().drain(file);
       if (!hasTemporaryName()) {
-        throw new StatusException(ErrorCode.EBUSY, "another process is copying the same file");
+        throw new ErrorCodeException(ErrorCode.EBUSY, "another process is copying the same file");
       }
       if (replaces) {
         vfs.renames().rename(parent.id, temporary, parent.id, name);
@@ -162,10 +162,10 @@ final class CopyFileWriter {
       copy.created(file, inode);
     }
 
-    private boolean hasTemporaryName() throws StatusException {
+    private boolean hasTemporaryName() throws ErrorCodeException {
       try {
         return copy.namespace.fetchChild(parent.id, temporary).equals(id);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {
           throw e;
         }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
@@ -71,7 +71,7 @@ public final class CopyJob implements TreeJob {
             copy(entry);
           } catch (CopyStreamReader.AbortedFileException e) {
             // the command reports why
-          } catch (StatusException e) {
+          } catch (ErrorCodeException e) {
             copy.skipOrFail(entry.getPath(), e);
           }
           batches.submitDue();
@@ -79,7 +79,7 @@ public final class CopyJob implements TreeJob {
         }
         destination.finish();
       } catch (EOFException e) {
-        job.fail(new StatusException(ErrorCode.EINTR, "the input ends within an entry"));
+        job.fail(new ErrorCodeException(ErrorCode.EINTR, "the input ends within an entry"));
       } catch (IOException | RuntimeException e) {
         job.fail(e); // now, so that the workers stop
       } finally {
@@ -101,11 +101,11 @@ public final class CopyJob implements TreeJob {
         return;
       }
       if (names.isEmpty()) {
-        throw new StatusException(ErrorCode.EINVAL, "the entry has no name");
+        throw new ErrorCodeException(ErrorCode.EINVAL, "the entry has no name");
       }
       if ((type == FileType.CHARACTER_DEVICE || type == FileType.BLOCK_DEVICE)
           && !job.caller().mayMakeDevices()) {
-        throw new StatusException(ErrorCode.EPERM, "only root may create devices");
+        throw new ErrorCodeException(ErrorCode.EPERM, "only root may create devices");
       }
       CopyDirectory parent = destination.open(names.subList(0, names.size() - 1), true);
       ByteString name = names.get(names.size() - 1);
@@ -129,7 +129,7 @@ public final class CopyJob implements TreeJob {
         return;
       }
       if (entry.getUnchanged()) {
-        throw new StatusException(ErrorCode.EBUSY, "the destination changed during the copy");
+        throw new ErrorCodeException(ErrorCode.EBUSY, "the destination changed during the copy");
       }
       copy.requireWritable(parent, existing);
       Inode inode = copy.restricted(entry.getInode(), parent);
@@ -174,7 +174,7 @@ public final class CopyJob implements TreeJob {
         return;
       }
       if (!job.caller().owns(target.uid())) { // as with fs.protected_hardlinks
-        throw new StatusException(ErrorCode.EPERM);
+        throw new ErrorCodeException(ErrorCode.EPERM);
       }
       copy.requireWritable(parent, existing);
       parent.isModified = true;
@@ -201,13 +201,13 @@ public final class CopyJob implements TreeJob {
             return target;
           }
         }
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (!CopyContext.concernsOneEntry(e) && e.errorCode() != ErrorCode.ENOENT) {
           throw e;
         }
         cause = ": " + e.getMessage();
       }
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EINVAL, "the target of the hard link is not a copied file" + cause);
     }
   }

@@ -3,7 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.slice.ChunkLayout;
@@ -24,54 +24,56 @@ public final class CopyRules {
   /**
    * Splits the path of an entry into names. The destination itself has none.
    *
-   * @throws StatusException if the path could leave the destination, or is not valid on Linux
+   * @throws ErrorCodeException if the path could leave the destination, or is not valid on Linux
    */
-  public static List<ByteString> names(ByteString path) throws StatusException {
+  public static List<ByteString> names(ByteString path) throws ErrorCodeException {
     if (!path.isEmpty() && path.byteAt(0) == '/') {
-      throw new StatusException(ErrorCode.EINVAL, "an absolute path would leave the destination");
+      throw new ErrorCodeException(
+          ErrorCode.EINVAL, "an absolute path would leave the destination");
     }
     List<ByteString> names =
         FileNameCodec.names(path).stream().filter(name -> !name.equals(DOT)).toList();
     if (names.contains(DOT_DOT)) {
-      throw new StatusException(ErrorCode.EINVAL, "a path with '..' could leave the destination");
+      throw new ErrorCodeException(
+          ErrorCode.EINVAL, "a path with '..' could leave the destination");
     }
     requireValidPath(path);
     for (ByteString name : names) {
       if (name.size() > NAME_BYTES_MAX) {
-        throw new StatusException(ErrorCode.ENAMETOOLONG);
+        throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
       }
     }
     return names;
   }
 
-  private static void requireValidPath(ByteString path) throws StatusException {
+  private static void requireValidPath(ByteString path) throws ErrorCodeException {
     if (path.size() > PATH_BYTES_MAX) {
-      throw new StatusException(ErrorCode.ENAMETOOLONG);
+      throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
     }
     for (int at = 0; at < path.size(); at++) {
       if (path.byteAt(at) == 0) {
-        throw new StatusException(ErrorCode.EINVAL, "the path contains a NUL byte");
+        throw new ErrorCodeException(ErrorCode.EINVAL, "the path contains a NUL byte");
       }
     }
   }
 
   /** Rejects an inode that no system call could create, or that would fail its whole batch. */
-  static void requireValid(Inode inode) throws StatusException {
+  static void requireValid(Inode inode) throws ErrorCodeException {
     int targetBytes = inode.getSymlinkTarget().size();
     if ((inode.getType() != FileType.SYMLINK && targetBytes > 0)
         || (inode.getType() != FileType.REGULAR && inode.getLength() != targetBytes)
         || Integer.toUnsignedLong(inode.getAtime().getNanos()) > NANOS_MAX
         || Integer.toUnsignedLong(inode.getMtime().getNanos()) > NANOS_MAX) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     if (inode.getType() == FileType.SYMLINK) {
       if (inode.getSymlinkTarget().isEmpty()) {
-        throw new StatusException(ErrorCode.EINVAL, "the symbolic link has no target");
+        throw new ErrorCodeException(ErrorCode.EINVAL, "the symbolic link has no target");
       }
       requireValidPath(inode.getSymlinkTarget());
     }
     if (inode.getLength() < 0 || inode.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.EFBIG);
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
   }
 

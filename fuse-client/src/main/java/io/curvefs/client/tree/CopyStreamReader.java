@@ -1,7 +1,7 @@
 package io.curvefs.client.tree;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import java.io.DataInputStream;
 import java.io.IOException;
@@ -120,9 +120,9 @@ final class CopyStreamReader extends InputStream {
     return read(one, 0, 1) < 0 ? -1 : one[0] & 0xFF;
   }
 
-  private static void require(boolean isValid) throws StatusException {
+  private static void require(boolean isValid) throws ErrorCodeException {
     if (!isValid) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "the input of the copy job is malformed");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the input of the copy job is malformed");
     }
   }
 }

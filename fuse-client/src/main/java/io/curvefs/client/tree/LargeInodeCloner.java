@@ -3,7 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
@@ -33,7 +33,7 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
    * Clones the data into an empty copy, then sets the attributes that writing would clear.
    *
    * @return the length of the copy
-   * @throws StatusException ENOENT if the source was deleted; EOPNOTSUPP if it keeps changing
+   * @throws ErrorCodeException ENOENT if the source was deleted; EOPNOTSUPP if it keeps changing
    */
   long cloneData(CloneTemplate template, InodeId copy) throws IOException {
     InodeId source = new InodeId(template.source().getInode().getId());
@@ -45,7 +45,7 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
         cloned = mount.vfs().trees().cloneRange(source, copy, length);
         length += cloned;
         attempts = 0;
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EOPNOTSUPP || ++attempts == ATTEMPTS_MAX) {
           throw e;
         }
@@ -69,7 +69,7 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
   }
 
   /** Copies the extended attributes one at a time, if the template omits them. */
-  void copyXattrs(CloneTemplate template, InodeId copy) throws StatusException {
+  void copyXattrs(CloneTemplate template, InodeId copy) throws ErrorCodeException {
     if (!template.source().getXattrsOmitted()) {
       return;
     }
@@ -82,7 +82,7 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
           SetXattr.Builder set = SetXattr.newBuilder().setInode(copy.value()).setName(name);
           mount.namespace().setXattr(set.setValue(meta.xattr(source, name)));
         }
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENODATA) { // otherwise it was just removed
           throw e;
         }

@@ -8,7 +8,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -74,11 +74,11 @@ public final class RemoveJob implements TreeJob {
         new Directory(null, ByteString.EMPTY, job.directory(), request.getMountPointsList());
     parent.inode = existing(job.directory());
     if (!job.caller().may(parent.inode, TreeCaller.SEARCH)) {
-      throw new StatusException(ErrorCode.EACCES);
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
     NamedInode top = new NamedInode(name, existing(namespace.fetchChild(job.directory(), name)));
     if (parent.isMountPoint(name)) {
-      throw new StatusException(ErrorCode.EBUSY);
+      throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     if (!top.isDirectory()) {
       remove(job, parent, List.of(top));
@@ -92,10 +92,10 @@ public final class RemoveJob implements TreeJob {
     workers.join();
   }
 
-  private Inode existing(InodeId id) throws StatusException {
+  private Inode existing(InodeId id) throws ErrorCodeException {
     Inode inode = remover.inodes(List.of(id)).get(id.value());
     if (inode == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return inode;
   }
@@ -201,13 +201,13 @@ public final class RemoveJob implements TreeJob {
       }
     }
 
-    private synchronized @Nullable Cursor<Directory> take() throws StatusException {
+    private synchronized @Nullable Cursor<Directory> take() throws ErrorCodeException {
       while (!walker.hasNext() && listing > 0) {
         try {
           wait();
         } catch (InterruptedException e) {
           Thread.currentThread().interrupt();
-          throw new StatusException(ErrorCode.EINTR);
+          throw new ErrorCodeException(ErrorCode.EINTR);
         }
       }
       if (!walker.hasNext()) {
@@ -223,7 +223,7 @@ public final class RemoveJob implements TreeJob {
     }
 
     /** Lists a page, queues its subdirectories and the next page, and returns its other entries. */
-    private List<DirectoryEntry> list(Cursor<Directory> page) throws StatusException {
+    private List<DirectoryEntry> list(Cursor<Directory> page) throws ErrorCodeException {
       job.checkCancelled();
       Directory directory = page.directory();
       ReadReply reply = listIfAllowed(job, directory, page.after());
@@ -259,12 +259,12 @@ public final class RemoveJob implements TreeJob {
 
   /** Returns a page, or null if the directory is gone or the caller may not see its entries. */
   private @Nullable ReadReply listIfAllowed(
-      TreeJobContext job, Directory directory, ByteString after) throws StatusException {
+      TreeJobContext job, Directory directory, ByteString after) throws ErrorCodeException {
     Directory parent = Objects.requireNonNull(directory.parent);
     ReadReply reply;
     try {
       reply = namespace.batches().list(directory.id, after, PAGE);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
@@ -316,7 +316,7 @@ public final class RemoveJob implements TreeJob {
   }
 
   /** Ends a page of a directory, and removes each directory up the tree that this completes. */
-  private void finish(TreeJobContext job, Directory listed) throws StatusException {
+  private void finish(TreeJobContext job, Directory listed) throws ErrorCodeException {
     Directory directory = listed;
     while (directory.pending.decrementAndGet() == 0) {
       remove(job, directory, directory.takeEmptied());
@@ -338,7 +338,7 @@ public final class RemoveJob implements TreeJob {
 
   /** Removes those of the entries that the caller may remove. */
   private void remove(TreeJobContext job, Directory directory, List<NamedInode> entries)
-      throws StatusException {
+      throws ErrorCodeException {
     if (entries.isEmpty()) {
       return;
     }
@@ -375,11 +375,11 @@ public final class RemoveJob implements TreeJob {
   }
 
   private void removeBatch(TreeJobContext job, Directory directory, List<NamedInode> batch)
-      throws StatusException {
+      throws ErrorCodeException {
     job.checkCancelled();
     try {
       remover.remove(directory.id, batch);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ESTALE) {
         directory.isGone = true;
       } else if (e.errorCode() != ErrorCode.ENOTEMPTY) {

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -65,9 +65,9 @@ public final class TaskGroup {
   /**
    * Waits for the tasks. Another worker may run meanwhile.
    *
-   * @throws StatusException EINTR if the job has failed or was cancelled
+   * @throws ErrorCodeException EINTR if the job has failed or was cancelled
    */
-  public void join() throws StatusException {
+  public void join() throws ErrorCodeException {
     if (!finished.tryAcquire(started)) {
       spareWorkers.release();
       finished.acquireUninterruptibly(started);

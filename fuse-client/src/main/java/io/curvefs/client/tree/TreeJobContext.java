@@ -3,7 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
@@ -96,7 +96,7 @@ public final class TreeJobContext {
       threads.awaitTermination(Long.MAX_VALUE, TimeUnit.NANOSECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      fail(new StatusException(ErrorCode.EINTR));
+      fail(new ErrorCodeException(ErrorCode.EINTR));
     }
     done = true;
     TreeJobException failed = failure.get();
@@ -160,14 +160,14 @@ public final class TreeJobContext {
   /**
    * Ends the calling task if the job is to stop. Call it between batches.
    *
-   * @throws StatusException EINTR if the job was cancelled or any of its tasks has failed
+   * @throws ErrorCodeException EINTR if the job was cancelled or any of its tasks has failed
    */
-  public void checkCancelled() throws StatusException {
+  public void checkCancelled() throws ErrorCodeException {
     if (!cancelled && isAbandoned.getAsBoolean()) {
       cancel();
     }
     if (cancelled || failure.get() != null) {
-      throw new StatusException(ErrorCode.EINTR);
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 
@@ -180,7 +180,7 @@ public final class TreeJobContext {
     TreeJobException described;
     if (cause instanceof TreeJobException known) {
       described = known;
-    } else if (cause instanceof StatusException status) {
+    } else if (cause instanceof ErrorCodeException status) {
       described = new TreeJobException(ByteString.EMPTY, status);
     } else if (cause instanceof IOException) {
       described =

@@ -2,7 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
 
@@ -25,7 +25,7 @@ public final class TreeJobException extends IOException {
   }
 
   /** Adds a path to a failure. */
-  public TreeJobException(ByteString path, StatusException cause) {
+  public TreeJobException(ByteString path, ErrorCodeException cause) {
     this(
         path,
         cause.errorCode(),

@@ -2,7 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -71,7 +71,7 @@ final class TreeJobInput extends InputStream {
         }
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new StatusException(ErrorCode.EINTR);
+        throw new ErrorCodeException(ErrorCode.EINTR);
       }
     }
     return !ended;

@@ -4,9 +4,9 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
  * Runs the tree jobs of a mount, which commands control through extended attributes. The command
  * chooses a random job id and appends it to each attribute's name. Thread-safe.
  */
-public final class TreeJobs implements ControlAttributes, AutoCloseable {
+public final class TreeJobs implements ControlXattrs, AutoCloseable {
   /** Set on a directory, to a {@code TreeRequest}. */
   public static final String START = TREE_PREFIX + "start.";
 
@@ -107,32 +107,32 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
     services = mount;
   }
 
-  private TreeJob create(TreeRequest request, TreeServices mount) throws StatusException {
+  private TreeJob create(TreeRequest request, TreeServices mount) throws ErrorCodeException {
     return switch (request.getKindCase()) {
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
       case COPY -> new CopyJob(mount, request.getCopy());
-      case KIND_NOT_SET -> throw new StatusException(ErrorCode.EOPNOTSUPP);
+      case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
 
-  private InodeId redeem(String ticket) throws StatusException {
+  private InodeId redeem(String ticket) throws ErrorCodeException {
     InodeId inode = tickets.asMap().remove(ticket);
     if (inode == null) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     return inode;
   }
 
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
-      throws StatusException {
+      throws ErrorCodeException {
     if (name.equals(TICKET)) {
       TreeServices mount = services;
       boolean groupsUnknown = caller.thread() == 0 && caller.uid() != 0;
       if (mount == null || !mount.namespace().meta().supportsBatches() || groupsUnknown) {
-        throw new StatusException(ErrorCode.EOPNOTSUPP); // the command clones file by file
+        throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }
       String ticket = UUID.randomUUID().toString();
       tickets.put(ticket, inode);
@@ -152,7 +152,7 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
   /** Never blocks, because the kernel holds the inode's lock during the call. */
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
-      throws StatusException {
+      throws ErrorCodeException {
     if (name.startsWith(START)) {
       start(caller, inode, name.substring(START.length()), value);
     } else if (name.startsWith(CANCEL)) {
@@ -160,10 +160,10 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
     } else if (name.startsWith(INPUT)) {
       TreeJobContext job = find(caller, name.substring(INPUT.length()));
       if (job.isDone()) {
-        throw new StatusException(ErrorCode.EBADF);
+        throw new ErrorCodeException(ErrorCode.EBADF);
       }
       if (!job.offerInput(value)) {
-        throw new StatusException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
+        throw new ErrorCodeException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
       }
     } else {
       return false;
@@ -171,46 +171,46 @@ public final class TreeJobs implements ControlAttributes, AutoCloseable {
     return true;
   }
 
-  private TreeJobContext find(CallerCredentials caller, String id) throws StatusException {
+  private TreeJobContext find(CallerCredentials caller, String id) throws ErrorCodeException {
     RunningJob job = jobs.get(id);
     if (job == null || job.caller.credentials().uid() != caller.uid()) {
-      throw new StatusException(ErrorCode.EBADF);
+      throw new ErrorCodeException(ErrorCode.EBADF);
     }
     job.lastPoll = System.nanoTime();
     return job.context;
   }
 
   private void start(CallerCredentials caller, InodeId directory, String id, ByteString value)
-      throws StatusException {
+      throws ErrorCodeException {
     if (readOnly) {
-      throw new StatusException(ErrorCode.EROFS);
+      throw new ErrorCodeException(ErrorCode.EROFS);
     }
     TreeRequest request;
     try {
       request = TreeRequest.parseFrom(value);
     } catch (InvalidProtocolBufferException e) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     jobs.values().removeIf(job -> job.context.isDone() && job.isAbandoned());
     TreeServices mount = services;
     if (mount == null || jobs.size() >= JOBS_MAX) {
-      throw new StatusException(ErrorCode.EBUSY);
+      throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     TreeJob work =
         mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
     RunningJob job =
         new RunningJob(CallerProcess.of(caller, acls), directory, request.getThreads(), work);
     if (jobs.putIfAbsent(id, job) != null) {
-      throw new StatusException(ErrorCode.EEXIST);
+      throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     job.thread.start();
   }
 
-  private static void reject(TreeJobContext job) throws StatusException {
-    throw new StatusException(
+  private static void reject(TreeJobContext job) throws ErrorCodeException {
+    throw new ErrorCodeException(
         ErrorCode.EOPNOTSUPP,
         "some metaservers run an earlier version, which does not support this command:"
             + " upgrade all of them");

@@ -5,7 +5,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.SetAttributes;
@@ -50,24 +50,24 @@ final class AclXattrs {
    * Returns cached attributes, which are as fresh as the kernel's mode: the kernel drops its cached
    * ACLs whenever it refreshes the mode.
    */
-  private Attributes cachedAttributes(InodeId inode) throws StatusException {
+  private Attributes cachedAttributes(InodeId inode) throws ErrorCodeException {
     FileIo open = files.find(inode);
     return open == null
         ? namespace.lastKnown(inode)
         : open.withUncommitted(() -> namespace.lastKnown(inode));
   }
 
-  ByteString get(InodeId inode, ByteString name) throws StatusException {
+  ByteString get(InodeId inode, ByteString name) throws ErrorCodeException {
     ByteString value = stored(namespace.lastKnown(inode), name);
     if (value.isEmpty()) {
-      throw new StatusException(ErrorCode.ENODATA);
+      throw new ErrorCodeException(ErrorCode.ENODATA);
     }
     return name.equals(ACL)
         ? new Acl(value).withMode(cachedAttributes(inode).mode()).bytes()
         : value;
   }
 
-  List<ByteString> names(InodeId inode) throws StatusException {
+  List<ByteString> names(InodeId inode) throws ErrorCodeException {
     Attributes file = namespace.lastKnown(inode);
     return NAMES.stream().filter(name -> !stored(file, name).isEmpty()).toList();
   }
@@ -83,12 +83,11 @@ final class AclXattrs {
     if (!stored(namespace.lastKnown(inode), name).isEmpty()) {
       change(change(inode, name, ByteString.EMPTY));
     } else if (name.equals(CAPABILITY)) {
-      throw new StatusException(ErrorCode.ENODATA);
+      throw new ErrorCodeException(ErrorCode.ENODATA);
     }
   }
 
-  void set(
-      ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name, ByteString value)
+  void set(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name, ByteString value)
       throws IOException {
     SetRights.Builder set = change(inode, name, value);
     if (name.equals(ACL)) {
@@ -119,7 +118,7 @@ final class AclXattrs {
 
   private void change(SetRights.Builder set) throws IOException {
     if (!namespace.meta().supportsExtendedFeatures()) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     // pending writes and mode changes would undo this change
     files.drain(new InodeId(set.getInode()));

@@ -6,7 +6,7 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -100,9 +100,9 @@ final class DirectoryStream {
   /**
    * Prefetches the first page for the first {@link #read}.
    *
-   * @throws StatusException ESTALE if another mount has removed the directory
+   * @throws ErrorCodeException ESTALE if another mount has removed the directory
    */
-  synchronized void begin() throws StatusException {
+  synchronized void begin() throws ErrorCodeException {
     FirstPageStamp now = new FirstPageStamp(System.nanoTime(), namespace.changeCount(directory));
     loadPageAt(0);
     firstPage = now;
@@ -115,7 +115,7 @@ final class DirectoryStream {
    *     starts at 0 or continues the last one
    */
   synchronized void read(long offset, int maxAfterSeek, OpenDirectories.NameVisitor visitor)
-      throws StatusException {
+      throws ErrorCodeException {
     int left = offset == 0 || offset == readTo ? Integer.MAX_VALUE : maxAfterSeek;
     long at = offset;
     if (at == 0) {
@@ -167,7 +167,7 @@ final class DirectoryStream {
    * past the end.
    */
   @GuardedBy("this")
-  private @Nullable PageEntries loadPageAt(long number) throws StatusException {
+  private @Nullable PageEntries loadPageAt(long number) throws ErrorCodeException {
     PageEntries names = current.get();
     while (number >= visited.end()) {
       if (visited.complete()) {
@@ -200,7 +200,7 @@ final class DirectoryStream {
 
   /** Refetches the entries of a page. This may take several requests if entries have been added. */
   private @Nullable DirectoryEntry[] reload(DirectoryOffsetIndex.ListingPage page)
-      throws StatusException {
+      throws ErrorCodeException {
     DirectoryOffsetIndex.PositionLookup places = page.positions();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();

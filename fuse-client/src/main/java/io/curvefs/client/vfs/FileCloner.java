@@ -4,7 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -13,9 +13,9 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.List;
 
@@ -46,7 +46,7 @@ public final class FileCloner {
    * Clones the source's data from an offset onward into a file that ends at or before that offset.
    *
    * @return the number of bytes cloned; 0 at the end of the source
-   * @throws StatusException EOPNOTSUPP if the data must be copied by reading and writing instead
+   * @throws ErrorCodeException EOPNOTSUPP if the data must be copied by reading and writing instead
    */
   public long copy(
       long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)
@@ -80,14 +80,14 @@ public final class FileCloner {
         commit(chunks, offset, end).setInode(copy.inode().value()).setBorn(before.generation());
     changed(copy, namespace.commit(commit));
 
-    BlockSet unreferenced = new BlockSet();
+    ReferencedObjectSet unreferenced = new ReferencedObjectSet();
     commit
         .getChunksList()
-        .forEach(chunk -> unreferenced.addAll(BlockSet.of(chunk.getExtentsList())));
+        .forEach(chunk -> unreferenced.addAll(ReferencedObjectSet.of(chunk.getExtentsList())));
     try {
       for (IndexedChunk kept :
           namespace.meta().chunks(original, first, CHUNKS_MAX).getChunksList()) {
-        unreferenced.removeAll(BlockSet.of(kept.getChunk().getExtentsList()));
+        unreferenced.removeAll(ReferencedObjectSet.of(kept.getChunk().getExtentsList()));
       }
     } finally {
       if (!unreferenced.isEmpty()) {
@@ -103,13 +103,13 @@ public final class FileCloner {
     return end - offset;
   }
 
-  private static void require(boolean isPossible) throws StatusException {
+  private static void require(boolean isPossible) throws ErrorCodeException {
     if (!isPossible) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
   }
 
-  private ReadReply sharedChunks(InodeId original, int first) throws StatusException {
+  private ReadReply sharedChunks(InodeId original, int first) throws ErrorCodeException {
     ReadReply chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
     List<Integer> own = unshared(chunks);
     if (own.isEmpty()) {
@@ -134,7 +134,7 @@ public final class FileCloner {
       long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;
       if (base < end) {
         List<Extent> pieces =
-            ExtentOverlay.of(chunk.getChunk().getExtentsList())
+            VisibleExtents.of(chunk.getChunk().getExtentsList())
                 .extentsIn(
                     (int) Math.max(0, begin - base),
                     (int) Math.min(ChunkLayout.CHUNK_BYTES, end - base));

@@ -5,7 +5,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -50,7 +50,7 @@ public final class FileLocks implements AutoCloseable {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final KernelCacheTracker seen;
-  private final Map<InodeId, LockedFile> locked = new ConcurrentHashMap<>();
+  private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final LockWaitQueue waits = new LockWaitQueue(this);
 
   /**
@@ -130,7 +130,7 @@ public final class FileLocks implements AutoCloseable {
    * unless this method throws.
    *
    * @param change the lock change, without a session
-   * @throws StatusException EAGAIN if another owner holds a conflicting lock
+   * @throws ErrorCodeException EAGAIN if another owner holds a conflicting lock
    */
   public void set(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
@@ -145,7 +145,7 @@ public final class FileLocks implements AutoCloseable {
     for (int retries = 0; ; retries++) {
       try {
         return with(inode, file -> file.set(handle, change));
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         boolean isElsewhere =
             e.errorCode() == ErrorCode.EAGAIN && localConflicts(inode, change).isEmpty();
         if (!isElsewhere || !change.getFlock() || retries == REMOTE_RETRY_MILLIS.size()) {
@@ -159,14 +159,14 @@ public final class FileLocks implements AutoCloseable {
   /**
    * Like {@link #set}, but waits for conflicting locks, without occupying a thread.
    *
-   * @throws StatusException EDEADLK if owners on this mount would deadlock
+   * @throws ErrorCodeException EDEADLK if owners on this mount would deadlock
    */
   public void await(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
     Attributes now;
     try {
       now = attempt(inode, handle, change);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EAGAIN) {
         throw e;
       }
@@ -177,12 +177,12 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * Calls {@link LockedFile#set} for a waiter. Fails fast on a local conflict instead of queuing
+   * Calls {@link HostFileLocks#set} for a waiter. Fails fast on a local conflict instead of queuing
    * behind the holder's commit.
    */
   @Nullable Attributes attempt(InodeId inode, long handle, FileLock change) throws IOException {
     if (!localConflicts(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
-      throw new StatusException(ErrorCode.EAGAIN);
+      throw new ErrorCodeException(ErrorCode.EAGAIN);
     }
     return with(inode, file -> file.set(handle, change));
   }
@@ -208,18 +208,18 @@ public final class FileLocks implements AutoCloseable {
   }
 
   List<FileLock> localConflicts(InodeId inode, FileLock wanted) {
-    LockedFile file = locked.get(inode);
+    HostFileLocks file = locked.get(inode);
     return file == null ? List.of() : file.conflicts(wanted);
   }
 
   boolean hasAny(InodeId inode, LockOwner owner) {
-    LockedFile file = locked.get(inode);
+    HostFileLocks file = locked.get(inode);
     return file != null && file.held().stream().anyMatch(owner::owns);
   }
 
   /** Releases a process's fcntl(2) locks when it closes any descriptor of the file. */
   public void closed(InodeId inode, long process) {
-    LockedFile file = locked.get(inode);
+    HostFileLocks file = locked.get(inode);
     if (file != null && file.closedBy(new LockOwner(process, false))) {
       releaseClosedOrRetry(inode);
     }
@@ -227,7 +227,7 @@ public final class FileLocks implements AutoCloseable {
 
   /** Releases a handle's locks when its last descriptor is closed. */
   void released(InodeId inode, long handle) {
-    LockedFile file = locked.get(inode);
+    HostFileLocks file = locked.get(inode);
     if (file != null && file.released(handle)) {
       releaseClosedOrRetry(inode);
     }
@@ -256,16 +256,16 @@ public final class FileLocks implements AutoCloseable {
 
   @FunctionalInterface
   private interface LockedFileAction {
-    @Nullable Attributes on(LockedFile file) throws IOException;
+    @Nullable Attributes on(HostFileLocks file) throws IOException;
   }
 
   @CanIgnoreReturnValue
   private @Nullable Attributes with(InodeId inode, LockedFileAction work) throws IOException {
-    LockedFile file =
+    HostFileLocks file =
         locked.compute(
             inode,
             (id, known) -> {
-              LockedFile used = known != null ? known : new LockedFile(id, namespace, files);
+              HostFileLocks used = known != null ? known : new HostFileLocks(id, namespace, files);
               used.users++;
               return used;
             });

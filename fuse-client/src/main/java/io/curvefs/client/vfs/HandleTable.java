@@ -1,7 +1,7 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
@@ -21,18 +21,18 @@ final class HandleTable<T> {
     return handle;
   }
 
-  T get(long handle) throws StatusException {
+  T get(long handle) throws ErrorCodeException {
     T value = open.get(handle);
     if (value == null) {
-      throw new StatusException(ErrorCode.EBADF);
+      throw new ErrorCodeException(ErrorCode.EBADF);
     }
     return value;
   }
 
-  T remove(long handle) throws StatusException {
+  T remove(long handle) throws ErrorCodeException {
     T value = open.remove(handle);
     if (value == null) {
-      throw new StatusException(ErrorCode.EBADF);
+      throw new ErrorCodeException(ErrorCode.EBADF);
     }
     return value;
   }

@@ -1,14 +1,14 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import io.curvefs.space.VolumeLayout;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -43,7 +43,7 @@ final class HoleScanner {
    *
    * @param from the first offset to search; later searches may only move forward
    */
-  HoleScanner(NamespaceClient namespace, InodeId inode, long from) throws StatusException {
+  HoleScanner(NamespaceClient namespace, InodeId inode, long from) throws ErrorCodeException {
     this.namespace = namespace;
     this.inode = inode;
     fetchChunks(from);
@@ -57,7 +57,7 @@ final class HoleScanner {
    * Returns the first data offset at or after {@code offset}, or {@code end} if there is none
    * before that.
    */
-  long nextData(long offset, long end) throws StatusException {
+  long nextData(long offset, long end) throws ErrorCodeException {
     for (long at = offset; at < Math.min(end, length); at = knownEnd) {
       if (endOfData(at) > at) {
         return at;
@@ -74,7 +74,7 @@ final class HoleScanner {
    * Returns the first offset at or after {@code offset} that is in a hole or past the end of the
    * file, or {@code end} if there is none before that.
    */
-  long nextHole(long offset, long end) throws StatusException {
+  long nextHole(long offset, long end) throws ErrorCodeException {
     long at = offset;
     while (at < Math.min(end, length) && endOfData(at) > at) {
       at = Math.min(endOfData(at), length);
@@ -82,7 +82,7 @@ final class HoleScanner {
     return Math.min(at, end);
   }
 
-  private long endOfData(long at) throws StatusException {
+  private long endOfData(long at) throws ErrorCodeException {
     if (at >= knownEnd) {
       fetchChunks(at);
     }
@@ -90,7 +90,7 @@ final class HoleScanner {
     return range == null ? at : range.getValue();
   }
 
-  private void fetchChunks(long at) throws StatusException {
+  private void fetchChunks(long at) throws ErrorCodeException {
     int first = ChunkLayout.chunkIndex(at);
     ReadReply reply = namespace.meta().chunks(inode, first, chunks);
     length = reply.getInodes(0).getLength();
@@ -99,7 +99,7 @@ final class HoleScanner {
     data.clear();
     for (IndexedChunk chunk : reply.getChunksList()) {
       long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;
-      for (Extent range : ExtentOverlay.of(chunk.getChunk().getExtentsList()).flattened()) {
+      for (Extent range : VisibleExtents.of(chunk.getChunk().getExtentsList()).flattened()) {
         add(base + range.getChunkOffset(), range.getLength());
       }
       for (BlockExtent blocks : chunk.getChunk().getBlocksList()) {

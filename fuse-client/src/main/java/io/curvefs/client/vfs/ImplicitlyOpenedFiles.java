@@ -1,7 +1,7 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -48,7 +48,7 @@ final class ImplicitlyOpenedFiles {
     /**
      * Opens a file for reading, with current or recently cached metadata, and returns the handle.
      */
-    long open(InodeId inode) throws StatusException;
+    long open(InodeId inode) throws ErrorCodeException;
   }
 
   /** A handle and the number of reads in flight on it. */

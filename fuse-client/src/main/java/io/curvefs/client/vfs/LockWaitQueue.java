@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.flow.ExponentialBackoff;
@@ -71,13 +71,13 @@ final class LockWaitQueue implements AutoCloseable {
   }
 
   synchronized void add(InodeId inode, long handle, FileLock lock, FileLocks.LockWaiter waiter)
-      throws StatusException {
+      throws ErrorCodeException {
     PendingLock wait = new PendingLock(inode, handle, lock, waiter);
     if (waits.values().stream().mapToInt(List::size).sum() >= WAITERS_MAX) {
-      throw new StatusException(ErrorCode.ENOLCK);
+      throw new ErrorCodeException(ErrorCode.ENOLCK);
     }
     if (!lock.getFlock() && isBlockedBy(LockOwner.of(lock), wait, new HashSet<>())) {
-      throw new StatusException(ErrorCode.EDEADLK);
+      throw new ErrorCodeException(ErrorCode.EDEADLK);
     }
     if (!waits.containsKey(inode)) {
       schedule(inode, BACKOFF_MILLIS.first());
@@ -124,7 +124,7 @@ final class LockWaitQueue implements AutoCloseable {
         () -> {
           for (PendingLock wait : waitsFor(inode)) {
             if (wait.waiter.isInterrupted() && claim(wait)) {
-              end(wait).failed(new StatusException(ErrorCode.EINTR));
+              end(wait).failed(new ErrorCodeException(ErrorCode.EINTR));
             }
           }
           synchronized (this) {
@@ -184,14 +184,14 @@ final class LockWaitQueue implements AutoCloseable {
       FileLock ownerless = wait.lock.toBuilder().clearOwner().clearPid().build();
       try {
         if (wait.waiter.isInterrupted()) {
-          throw new StatusException(ErrorCode.EINTR);
+          throw new ErrorCodeException(ErrorCode.EINTR);
         }
         if (!rejected.contains(ownerless) || locks.hasAny(inode, LockOwner.of(wait.lock))) {
           Attributes now = locks.attempt(inode, wait.handle, wait.lock);
           locks.grant(end(wait), now);
         }
       } catch (IOException | RuntimeException e) {
-        if (e instanceof StatusException why && why.errorCode() == ErrorCode.EAGAIN) {
+        if (e instanceof ErrorCodeException why && why.errorCode() == ErrorCode.EAGAIN) {
           rejected.add(ownerless);
         } else {
           end(wait).failed(e);

@@ -6,7 +6,7 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import org.jspecify.annotations.Nullable;
@@ -39,10 +39,10 @@ public final class OpenDirectories {
     this.root = root;
   }
 
-  public long open(InodeId directory) throws StatusException {
+  public long open(InodeId directory) throws ErrorCodeException {
     Attributes attributes = namespace.attributes(directory);
     if (!attributes.isDirectory()) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     boolean top = directory.equals(root) || attributes.parent() == 0;
     InodeId parent = top ? directory : new InodeId(attributes.parent());
@@ -69,7 +69,7 @@ public final class OpenDirectories {
    * @param offset 0 to start from the beginning, otherwise the {@code next} value of an earlier
    *     entry
    */
-  public void read(long handle, long offset, NameVisitor visitor) throws StatusException {
+  public void read(long handle, long offset, NameVisitor visitor) throws ErrorCodeException {
     streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
   }
 
@@ -88,7 +88,7 @@ public final class OpenDirectories {
 
   /** Like {@link #read}, but also returns attributes (readdirplus). */
   public void readWithAttributes(long handle, long offset, EntryVisitor visitor)
-      throws StatusException {
+      throws ErrorCodeException {
     DirectoryStream stream = streams.get(handle);
     stream.read(
         offset,
@@ -113,12 +113,12 @@ public final class OpenDirectories {
     }
     try {
       return open.withUncommitted(() -> namespace.attributes(inode));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error
     }
   }
 
-  public void release(long handle) throws StatusException {
+  public void release(long handle) throws ErrorCodeException {
     streams.remove(handle);
   }
 

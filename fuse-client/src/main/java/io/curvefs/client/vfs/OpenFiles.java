@@ -3,12 +3,12 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -64,7 +64,7 @@ final class OpenFiles {
   /** The state of one open(2) call. */
   static final class FileHandle {
     final FileIo data;
-    final ReadStream stream;
+    final ReadPatternTracker stream;
 
     /** The file's data version at open. */
     final long version;
@@ -93,7 +93,7 @@ final class OpenFiles {
     /** The last close(2) has failed, so its caller knows that the data is not durable. */
     private volatile boolean closeFailed;
 
-    private FileHandle(SharedFileState file, ReadStream stream, Attributes opened) {
+    private FileHandle(SharedFileState file, ReadPatternTracker stream, Attributes opened) {
       this.file = file;
       this.data = file.data;
       this.stream = stream;
@@ -111,7 +111,7 @@ final class OpenFiles {
      * Fails if dirty data of the file was dropped since the open. The error is sticky: processes
      * share a handle, and a child's close must not consume it.
      */
-    void throwIfDataDropped() throws StatusException {
+    void throwIfDataDropped() throws ErrorCodeException {
       if (data.failures() > failuresAtOpen) {
         throw FileIo.dataDropped(data.inode());
       }
@@ -205,13 +205,13 @@ final class OpenFiles {
   /**
    * Returns the open file for a handle.
    *
-   * @throws StatusException ESTALE if its inode id denotes a different file since the metadata was
-   *     restored from a backup
+   * @throws ErrorCodeException ESTALE if its inode id denotes a different file since the metadata
+   *     was restored from a backup
    */
-  FileHandle get(long handle) throws StatusException {
+  FileHandle get(long handle) throws ErrorCodeException {
     FileHandle found = handles.get(handle);
     if (found.generation != found.file.generation) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.ESTALE,
           "inode "
               + found.data.inode()
@@ -224,7 +224,7 @@ final class OpenFiles {
    * Like {@link #get}, for a request that proves that the kernel has received the response to the
    * open.
    */
-  FileHandle use(long handle) throws StatusException {
+  FileHandle use(long handle) throws ErrorCodeException {
     FileHandle open = get(handle);
     if (!open.used.get() && open.used.compareAndSet(false, true)) {
       kernelCache.recordFirstUse(open.data.inode(), open.version);

@@ -9,7 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
@@ -57,22 +57,22 @@ final class QuotaEnforcer {
   }
 
   /** Charges an inode that is about to be created in a directory. */
-  void chargeCreate(InodeId parent) throws StatusException {
+  void chargeCreate(InodeId parent) throws ErrorCodeException {
     charge(treesOf(parent), 0, 1, null);
   }
 
   /** Charges inodes and their bytes that are about to be created in a directory. */
-  void chargeCreate(InodeId parent, long bytes, int inodes) throws StatusException {
+  void chargeCreate(InodeId parent, long bytes, int inodes) throws ErrorCodeException {
     charge(treesOf(parent), bytes, inodes, null);
   }
 
   /** Whether any quota covers the directory. */
-  boolean covers(InodeId directory) throws StatusException {
+  boolean covers(InodeId directory) throws ErrorCodeException {
     return !treesOf(directory).isEmpty();
   }
 
   /** Charges a file's growth, if any, before it is extended to {@code end}. */
-  void chargeGrowth(FileIo file, long end) throws StatusException {
+  void chargeGrowth(FileIo file, long end) throws ErrorCodeException {
     List<Long> counting = treesOf(file.inode());
     if (!counting.isEmpty()) {
       long more = end - file.withUncommitted(() -> namespace.lastKnown(file.inode())).quotaBytes();
@@ -86,7 +86,7 @@ final class QuotaEnforcer {
    * Charges an entry that is about to move to another directory. The contents of a moved directory
    * are counted afterwards.
    */
-  void chargeMove(InodeId parent, ByteString name, InodeId newParent) throws StatusException {
+  void chargeMove(InodeId parent, ByteString name, InodeId newParent) throws ErrorCodeException {
     List<Long> entered = new ArrayList<>(treesOf(newParent));
     if (!entered.isEmpty()) {
       Attributes moved = namespace.attributes(namespace.child(parent, name));
@@ -99,10 +99,10 @@ final class QuotaEnforcer {
    * Returns the quota directories that cover an inode. The inode may be gone: the kernel or a
    * process can hold it longer than this mount caches its attributes.
    */
-  private List<Long> treesOf(InodeId inode) throws StatusException {
+  private List<Long> treesOf(InodeId inode) throws ErrorCodeException {
     try {
       return namespace.lastKnown(inode).extras().getTreesList();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
@@ -111,7 +111,7 @@ final class QuotaEnforcer {
   }
 
   private void charge(List<Long> directories, long bytes, int inodes, @Nullable InodeId file)
-      throws StatusException {
+      throws ErrorCodeException {
     for (long directory : directories) {
       trees.get(directory, DirectoryQuota::new).charge(bytes, inodes, file);
     }
@@ -122,7 +122,7 @@ final class QuotaEnforcer {
    * file system, with the least remaining.
    */
   MetaClient.FileSystemUsage effectiveUsage(InodeId inode, MetaClient.FileSystemUsage whole)
-      throws StatusException {
+      throws ErrorCodeException {
     List<Long> directories = namespace.attributes(inode).extras().getTreesList();
     if (directories.isEmpty()) {
       return whole;
@@ -176,12 +176,12 @@ final class QuotaEnforcer {
     }
 
     synchronized void charge(long bytes, int inodes, @Nullable InodeId file)
-        throws StatusException {
+        throws ErrorCodeException {
       if (nanoTime.getAsLong() - freshUntil >= 0 || !fits(bytes, inodes)) {
         refresh();
       }
       if (!fits(bytes, inodes)) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             directory == InodeId.ROOT.value() ? ErrorCode.ENOSPC : ErrorCode.EDQUOT);
       }
       bytesUsed += bytes;
@@ -211,7 +211,7 @@ final class QuotaEnforcer {
         quota = use.getQuota();
         bytesUsed = use.getBytes() + uncommitted;
         inodesUsed = use.getInodes();
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         log.warn(
             "cannot refresh the quota usage of directory {}; enforcing the quota with stale usage: {}",
             directory,
@@ -221,7 +221,7 @@ final class QuotaEnforcer {
     }
 
     @GuardedBy("this")
-    private long uncommitted() throws StatusException {
+    private long uncommitted() throws ErrorCodeException {
       long bytes = 0;
       for (Iterator<InodeId> each = grown.iterator(); each.hasNext(); ) {
         InodeId inode = each.next();

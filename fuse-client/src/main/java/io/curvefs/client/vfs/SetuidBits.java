@@ -19,7 +19,7 @@ final class SetuidBits {
    * Without group execute permission setgid grants nothing, and is kept if the caller is root or in
    * the group.
    */
-  static int clearedMode(Attributes file, ControlAttributes.CallerCredentials caller) {
+  static int clearedMode(Attributes file, ControlXattrs.CallerCredentials caller) {
     int mode = file.mode();
     if (file.isDirectory() || (mode & (SETUID | SETGID)) == 0) {
       return mode;

@@ -5,7 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Promise;
@@ -46,7 +46,8 @@ public final class SparseFileOperations {
   /**
    * Implements posix_fallocate(3), and fallocate(2) with mode 0 or FALLOC_FL_KEEP_SIZE.
    *
-   * @throws StatusException EOPNOTSUPP on volumes, if the blocks would be past the end of the file
+   * @throws ErrorCodeException EOPNOTSUPP on volumes, if the blocks would be past the end of the
+   *     file
    */
   public void allocate(long handle, long offset, long length, boolean keepLength)
       throws IOException {
@@ -76,30 +77,30 @@ public final class SparseFileOperations {
   }
 
   private OpenFiles.FileHandle toChange(long handle, long offset, long length)
-      throws StatusException {
+      throws ErrorCodeException {
     OpenFiles.FileHandle open = files.use(handle);
     options.requireWritable();
     open.throwIfDataDropped();
     if (offset < 0 || length <= 0) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     if (offset > ChunkLayout.FILE_BYTES_MAX - length) {
-      throw new StatusException(ErrorCode.EFBIG);
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
     return open;
   }
 
   private OpenFiles.FileHandle toAllocate(long handle, long offset, long length, boolean keepLength)
-      throws StatusException {
+      throws ErrorCodeException {
     OpenFiles.FileHandle open = toChange(handle, offset, length);
     if (keepLength && !open.data.isInBucket() && offset + length > lengthOf(open.data)) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     quotas.chargeGrowth(open.data, offset + length);
     return open;
   }
 
-  private long lengthOf(FileIo file) throws StatusException {
+  private long lengthOf(FileIo file) throws ErrorCodeException {
     return file.withUncommitted(() -> namespace.attributes(file.inode())).length();
   }
 
@@ -146,7 +147,7 @@ public final class SparseFileOperations {
     long lengthBefore = holes.length();
     MetaClient.FileSystemUsage usage = namespace.usage(file.inode());
     if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
-      throw new StatusException(ErrorCode.ENOSPC);
+      throw new ErrorCodeException(ErrorCode.ENOSPC);
     }
     try {
       for (long at = holes.nextHole(begin, end); at < end; at = holes.nextHole(at, end)) {
@@ -157,7 +158,7 @@ public final class SparseFileOperations {
         }
       }
       open.flush();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOSPC && end > lengthBefore) {
         SetAttributes.Builder back = length(file, lengthBefore);
         file.setAttributes(back, () -> namespace.setAttributes(back));
@@ -181,7 +182,7 @@ public final class SparseFileOperations {
           file.changed();
         }
         return;
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.CHANGED || tries == EXTEND_RETRIES_MAX) {
           throw e;
         }
@@ -193,7 +194,7 @@ public final class SparseFileOperations {
    * Extends the file conditionally on its current version, because another mount may extend it
    * concurrently.
    */
-  private Attributes extendIfUnchanged(SetAttributes.Builder set) throws StatusException {
+  private Attributes extendIfUnchanged(SetAttributes.Builder set) throws ErrorCodeException {
     Attributes now = namespace.freshAttributes(new InodeId(set.getInode()));
     if (now.length() >= set.getLength()) {
       set.clearBasedOn();
@@ -205,19 +206,19 @@ public final class SparseFileOperations {
   /**
    * Implements lseek(2) with SEEK_HOLE or SEEK_DATA. Commits this mount's dirty data first.
    *
-   * @throws StatusException ENXIO at or past the end of the file, or if SEEK_DATA finds no more
+   * @throws ErrorCodeException ENXIO at or past the end of the file, or if SEEK_DATA finds no more
    *     data
    */
   public long seek(InodeId inode, long offset, boolean toHole) throws IOException {
     if (offset < 0 || offset >= ChunkLayout.FILE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.ENXIO);
+      throw new ErrorCodeException(ErrorCode.ENXIO);
     }
     files.drain(inode);
     HoleScanner holes = new HoleScanner(namespace, inode, offset);
     long length = holes.length();
     long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
     if (offset >= length || (!toHole && found == length)) {
-      throw new StatusException(ErrorCode.ENXIO);
+      throw new ErrorCodeException(ErrorCode.ENXIO);
     }
     return found;
   }

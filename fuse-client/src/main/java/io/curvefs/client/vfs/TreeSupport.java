@@ -5,7 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.BatchRemover;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.CreateBatch;
@@ -26,7 +26,7 @@ public final class TreeSupport {
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final FileCloner clones;
-  private final PathResolver paths;
+  private final CloseToOpenNameResolver paths;
 
   /**
    * Held from charging a batch until it is applied. A refresh of the usage cannot see batches in
@@ -34,7 +34,7 @@ public final class TreeSupport {
    */
   private final Object quotaLock = new Object();
 
-  private volatile PathResolver.EntryInvalidator kernelEntries = (parent, name) -> true;
+  private volatile CloseToOpenNameResolver.EntryInvalidator kernelEntries = (parent, name) -> true;
   private volatile Consumer<InodeId> kernelAttributes = inode -> {};
 
   TreeSupport(
@@ -42,7 +42,7 @@ public final class TreeSupport {
       OpenFiles files,
       QuotaEnforcer quotas,
       FileCloner clones,
-      PathResolver paths) {
+      CloseToOpenNameResolver paths) {
     this.paths = paths;
     this.namespace = namespace;
     this.files = files;
@@ -51,7 +51,8 @@ public final class TreeSupport {
   }
 
   /** Connects the kernel's caches. */
-  public void setKernel(PathResolver.EntryInvalidator entries, Consumer<InodeId> attributes) {
+  public void setKernel(
+      CloseToOpenNameResolver.EntryInvalidator entries, Consumer<InodeId> attributes) {
     kernelEntries = entries;
     kernelAttributes = attributes;
   }
@@ -79,15 +80,15 @@ public final class TreeSupport {
   /**
    * Charges what is about to be created in a directory.
    *
-   * @throws StatusException EDQUOT, or ENOSPC for the quota of the file system
+   * @throws ErrorCodeException EDQUOT, or ENOSPC for the quota of the file system
    */
-  public void chargeQuota(InodeId directory, long bytes, int inodes) throws StatusException {
+  public void chargeQuota(InodeId directory, long bytes, int inodes) throws ErrorCodeException {
     quotas.chargeCreate(directory, bytes, inodes);
   }
 
   /** Charges a batch to the quotas and creates it; see {@link BatchClient#create}. */
   @CanIgnoreReturnValue
-  public @Nullable InodeId create(CreateBatch batch) throws StatusException {
+  public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
     if (!quotas.covers(parent)) {
       return namespace.batches().create(batch);
@@ -117,7 +118,7 @@ public final class TreeSupport {
    * Clones up to 1 GiB of a file into a copy that ends at the offset.
    *
    * @return the number of bytes cloned; 0 at the end of the source
-   * @throws StatusException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
+   * @throws ErrorCodeException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
    */
   public long cloneRange(InodeId source, InodeId copy, long offset) throws IOException {
     return files.withContent(

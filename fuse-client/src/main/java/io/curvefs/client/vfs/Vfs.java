@@ -1,8 +1,8 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.LocalFileCopy;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.CachedPlainFile;
+import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
@@ -13,7 +13,7 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileChunks;
@@ -26,9 +26,9 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Implements POSIX file system operations on inode numbers and handles. A {@link StatusException}
- * carries the errno; any other {@link IOException} means EIO. Permission checks are left to the
- * kernel. Thread-safe.
+ * Implements POSIX file system operations on inode numbers and handles. A {@link
+ * ErrorCodeException} carries the errno; any other {@link IOException} means EIO. Permission checks
+ * are left to the kernel. Thread-safe.
  */
 public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
@@ -40,11 +40,11 @@ public final class Vfs {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final PathResolver paths;
+  private final CloseToOpenNameResolver paths;
   private final ImplicitlyOpenedFiles unopened;
   private final OpenDirectories directories;
   private final SparseFileOperations space;
-  private final RenameOperations renames;
+  private final VfsRenameAndLink renames;
   private final FileCloner clones;
   private final TreeSupport trees;
   private final FileLocks locks;
@@ -63,16 +63,16 @@ public final class Vfs {
       NamespaceClient namespace,
       FileIoProvider data,
       KernelCacheState kernelCache,
-      ControlAttributes control,
+      ControlXattrs control,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = new OpenFiles(namespace, data, kernelCache.versions, options.readAheadBytesMax());
-    this.paths = new PathResolver(namespace, this::attributes);
+    this.paths = new CloseToOpenNameResolver(namespace, this::attributes);
     this.unopened = new ImplicitlyOpenedFiles(files, this::openImplicitly);
     this.siblings = data.siblings();
     this.kernelCache = kernelCache.versions;
     this.quotas = new QuotaEnforcer(namespace, files, System::nanoTime);
-    this.renames = new RenameOperations(namespace, files, quotas, options);
+    this.renames = new VfsRenameAndLink(namespace, files, quotas, options);
     this.locks = new FileLocks(namespace, files, this.kernelCache);
     this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
     this.trees = new TreeSupport(namespace, files, quotas, clones, paths);
@@ -125,7 +125,7 @@ public final class Vfs {
 
   // ---- names and attributes ----
 
-  public InodeId lookup(InodeId parent, ByteString name) throws StatusException {
+  public InodeId lookup(InodeId parent, ByteString name) throws ErrorCodeException {
     return paths.child(parent, name);
   }
 
@@ -133,12 +133,12 @@ public final class Vfs {
    * Looks up "." or ".." in a directory, or "." of any inode. The kernel uses this to resolve a
    * file handle (open_by_handle_at(2)) whose inode it has evicted.
    *
-   * @throws StatusException ENOENT if the inode has no links left
+   * @throws ErrorCodeException ENOENT if the inode has no links left
    */
-  public Attributes lookupDots(InodeId inode, boolean dotDot) throws StatusException {
+  public Attributes lookupDots(InodeId inode, boolean dotDot) throws ErrorCodeException {
     Attributes found = namespace.freshAttributes(inode);
     if (found.nlink() == 0) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     boolean stays = !dotDot || !found.isDirectory() || inode.equals(options.root());
     return attributes(stays ? inode : new InodeId(found.parent()));
@@ -153,7 +153,7 @@ public final class Vfs {
   }
 
   /** Returns the attributes as seen by this mount, including its own uncommitted writes. */
-  public Attributes attributes(InodeId inode) throws StatusException {
+  public Attributes attributes(InodeId inode) throws ErrorCodeException {
     FileIo open = files.find(inode);
     return open == null
         ? fetchAndRecordAttributes(inode)
@@ -165,7 +165,7 @@ public final class Vfs {
    * attributes: every control request (such as for statistics) and unmount first stats the root,
    * and a metaserver outage must not block them.
    */
-  private Attributes fetchAndRecordAttributes(InodeId inode) throws StatusException {
+  private Attributes fetchAndRecordAttributes(InodeId inode) throws ErrorCodeException {
     Attributes attributes =
         inode.equals(options.root())
             ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
@@ -174,10 +174,10 @@ public final class Vfs {
     return attributes;
   }
 
-  public ByteString readLink(InodeId inode) throws StatusException {
+  public ByteString readLink(InodeId inode) throws ErrorCodeException {
     Attributes attributes = paths.link(inode);
     if (attributes.type() != FileType.SYMLINK) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     return attributes.symlinkTarget();
   }
@@ -185,13 +185,13 @@ public final class Vfs {
   /** Creates an inode of any type except a symlink, for mknod(2) and mkdir(2). */
   public Attributes make(
       CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
-      throws StatusException {
+      throws ErrorCodeException {
     return namespace.mutator().create(create(caller, parent, name, type, mode).setRdev(rdev));
   }
 
   public Attributes symlink(
       CallerIdentity caller, InodeId parent, ByteString name, ByteString target)
-      throws StatusException {
+      throws ErrorCodeException {
     CallerIdentity unmasked = new CallerIdentity(caller.uid(), caller.gid());
     return namespace
         .mutator()
@@ -202,7 +202,7 @@ public final class Vfs {
 
   private Create.Builder create(
       CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode)
-      throws StatusException {
+      throws ErrorCodeException {
     options.requireWritable();
     quotas.chargeCreate(parent);
     return Create.newBuilder()
@@ -215,12 +215,12 @@ public final class Vfs {
         .setGid(caller.gid());
   }
 
-  public void unlink(InodeId parent, ByteString name) throws StatusException {
+  public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
     namespace.mutator().unlink(parent, name);
   }
 
-  public void removeDirectory(InodeId parent, ByteString name) throws StatusException {
+  public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
     namespace.mutator().removeDirectory(parent, name);
   }
@@ -259,8 +259,8 @@ public final class Vfs {
    *
    * @param caller the caller, which lacks the privilege to preserve these bits
    */
-  public void clearSetuidBits(SetAttributes.Builder set, ControlAttributes.CallerCredentials caller)
-      throws StatusException {
+  public void clearSetuidBits(SetAttributes.Builder set, ControlXattrs.CallerCredentials caller)
+      throws ErrorCodeException {
     if (!set.hasMode()) {
       Attributes now = attributes(new InodeId(set.getInode()));
       int mode = SetuidBits.clearedMode(now, caller);
@@ -275,7 +275,7 @@ public final class Vfs {
    *
    * @return whether any bit was cleared
    */
-  public boolean clearSetuidBits(InodeId inode, ControlAttributes.CallerCredentials caller)
+  public boolean clearSetuidBits(InodeId inode, ControlXattrs.CallerCredentials caller)
       throws IOException {
     Attributes last = namespace.lastKnown(inode);
     int mode = SetuidBits.clearedMode(last, caller);
@@ -290,7 +290,7 @@ public final class Vfs {
    * Whether a change may become visible late, or be lost with data that cannot be written. This
    * holds if other mounts see the file as empty and the change revokes no permission.
    */
-  private boolean mayDefer(SetAttributes.Builder set, InodeId inode) throws StatusException {
+  private boolean mayDefer(SetAttributes.Builder set, InodeId inode) throws ErrorCodeException {
     Attributes last = namespace.lastCached(inode);
     return last != null
         && last.length() == 0
@@ -316,7 +316,7 @@ public final class Vfs {
   }
 
   /** {@link #open(InodeId, OpenMode, int)} for a caller whose thread id is unknown. */
-  public OpenResult open(InodeId inode, OpenMode access) throws StatusException {
+  public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
     return open(inode, access, 0);
   }
 
@@ -325,10 +325,10 @@ public final class Vfs {
    * (close-to-open).
    *
    * @param thread the caller's thread id, or 0 if unknown
-   * @throws StatusException ESTALE if the path is stale, or the kernel would append at a stale
+   * @throws ErrorCodeException ESTALE if the path is stale, or the kernel would append at a stale
    *     length; it then looks the path up again and retries
    */
-  public OpenResult open(InodeId inode, OpenMode access, int thread) throws StatusException {
+  public OpenResult open(InodeId inode, OpenMode access, int thread) throws ErrorCodeException {
     if (access != OpenMode.READ) {
       options.requireWritable();
     }
@@ -337,9 +337,9 @@ public final class Vfs {
     try {
       paths.validate(inode, thread);
       if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
-        throw new StatusException(ErrorCode.ESTALE);
+        throw new ErrorCodeException(ErrorCode.ESTALE);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       namespace.close(inode);
       throw e;
     }
@@ -350,7 +350,7 @@ public final class Vfs {
 
   /** Creates and opens a file in one request. */
   public OpenResult createOpen(CallerIdentity caller, InodeId parent, ByteString name, int mode)
-      throws StatusException {
+      throws ErrorCodeException {
     Attributes attributes =
         namespace.mutator().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
@@ -360,7 +360,7 @@ public final class Vfs {
     return new OpenResult(handle, true, false);
   }
 
-  public InodeId inodeOf(long handle) throws StatusException {
+  public InodeId inodeOf(long handle) throws ErrorCodeException {
     return files.get(handle).data.inode();
   }
 
@@ -383,7 +383,7 @@ public final class Vfs {
    *
    * @return null unless the whole range is cached in memory; the caller then reads it
    */
-  public @Nullable PagedRange borrow(long handle, long offset, int length) throws IOException {
+  public @Nullable PagedBytesRange borrow(long handle, long offset, int length) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
     if (offset == 0 || length < BORROWED_BYTES_MIN) {
       return null;
@@ -396,22 +396,22 @@ public final class Vfs {
    * passthrough reads, or null if there is none. The local file may be removed at any time, but
    * data read from it remains valid.
    */
-  public @Nullable LocalFileCopy localCopy(long handle) {
+  public @Nullable CachedPlainFile localCopy(long handle) {
     try {
       FileIo file = files.get(handle).data;
       return file.localCopy(namespace.lastKnown(file.inode()));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return null; // subsequent reads report the error
     }
   }
 
-  private long openImplicitly(InodeId inode) throws StatusException {
+  private long openImplicitly(InodeId inode) throws ErrorCodeException {
     NamespaceClient.OpenedInode opened;
     try {
       opened = namespace.openCached(inode);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // The reader considers the file open, so ENOENT would make no sense.
-      throw e.errorCode() == ErrorCode.ENOENT ? new StatusException(ErrorCode.ESTALE) : e;
+      throw e.errorCode() == ErrorCode.ENOENT ? new ErrorCodeException(ErrorCode.ESTALE) : e;
     }
     kernelCache.recordAttributes(opened.attributes());
     return files.add(opened);
@@ -450,7 +450,7 @@ public final class Vfs {
     int wanted = src.remaining();
     try {
       writeFully(handle, offset, src);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == wanted) {
         throw e;
       }
@@ -466,7 +466,7 @@ public final class Vfs {
     OpenFiles.FileHandle open = files.use(handle);
     open.throwIfDataDropped();
     if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.EFBIG);
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
     namespace.locks().requireLocksHeld(open.data.inode());
     quotas.chargeGrowth(open.data, offset + src.remaining());
@@ -479,7 +479,7 @@ public final class Vfs {
    *
    * @param offset the end of the file according to the kernel
    */
-  public long appendOffset(long handle, long offset) throws StatusException {
+  public long appendOffset(long handle, long offset) throws ErrorCodeException {
     FileIo file = files.get(handle).data;
     InodeId inode = file.inode();
     long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
@@ -515,7 +515,7 @@ public final class Vfs {
 
   // ---- other ----
 
-  public PathResolver paths() {
+  public CloseToOpenNameResolver paths() {
     return paths;
   }
 
@@ -539,7 +539,7 @@ public final class Vfs {
     return trees;
   }
 
-  public RenameOperations renames() {
+  public VfsRenameAndLink renames() {
     return renames;
   }
 
@@ -548,7 +548,7 @@ public final class Vfs {
   }
 
   /** Returns the usage and capacity that apply to a file, or to files created in a directory. */
-  public MetaClient.FileSystemUsage usage(InodeId inode) throws StatusException {
+  public MetaClient.FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
     return quotas.effectiveUsage(inode, namespace.usage(inode));
   }
 

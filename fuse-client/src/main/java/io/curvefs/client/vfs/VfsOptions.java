@@ -1,7 +1,7 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 
 /**
@@ -12,9 +12,9 @@ import io.curvefs.id.InodeId;
  * @param readAheadBytesMax the maximum read-ahead of a sequential read
  */
 public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
-  void requireWritable() throws StatusException {
+  void requireWritable() throws ErrorCodeException {
     if (readOnly) {
-      throw new StatusException(ErrorCode.EROFS);
+      throw new ErrorCodeException(ErrorCode.EROFS);
     }
   }
 }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
@@ -19,25 +19,22 @@ import java.util.stream.Stream;
 public final class XattrHandler {
   private static final ByteString USER = ByteString.copyFromUtf8("user.");
   private static final ByteString TRUSTED = ByteString.copyFromUtf8("trusted.");
-  private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlAttributes.PREFIX);
+  private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlXattrs.PREFIX);
   private static final ByteString ANYWHERE =
-      ByteString.copyFromUtf8(ControlAttributes.ANY_INODE_PREFIX);
+      ByteString.copyFromUtf8(ControlXattrs.ANY_INODE_PREFIX);
 
-  private static final ByteString TREE = ByteString.copyFromUtf8(ControlAttributes.TREE_PREFIX);
+  private static final ByteString TREE = ByteString.copyFromUtf8(ControlXattrs.TREE_PREFIX);
 
   /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
   private final NamespaceClient namespace;
-  private final ControlAttributes control;
+  private final ControlXattrs control;
   private final AclXattrs aclXattrs;
   private final VfsOptions options;
 
   XattrHandler(
-      NamespaceClient namespace,
-      ControlAttributes control,
-      AclXattrs aclXattrs,
-      VfsOptions options) {
+      NamespaceClient namespace, ControlXattrs control, AclXattrs aclXattrs, VfsOptions options) {
     this.aclXattrs = aclXattrs;
     this.namespace = namespace;
     this.control = control;
@@ -54,19 +51,19 @@ public final class XattrHandler {
     return name.startsWith(USER) || name.startsWith(TRUSTED);
   }
 
-  public ByteString get(ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
+  public ByteString get(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
       throws IOException {
     if (name.equals(POOL_SET)) {
       String poolSet = namespace.attributes(inode).poolSet();
       if (poolSet.isEmpty()) {
-        throw new StatusException(ErrorCode.ENODATA);
+        throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return ByteString.copyFromUtf8(poolSet);
     }
     if (isControl(inode, name)) {
       ByteString value = control.get(caller, inode, name.toStringUtf8());
       if (value == null) {
-        throw new StatusException(ErrorCode.ENODATA);
+        throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return value;
     }
@@ -74,7 +71,7 @@ public final class XattrHandler {
       return aclXattrs.get(inode, name);
     }
     if (!isStored(name)) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     return namespace.meta().xattr(inode, name);
   }
@@ -83,16 +80,15 @@ public final class XattrHandler {
    * Lists attribute names. Trusted names are listed only for root, as xattr(7) requires; the kernel
    * does not filter them.
    */
-  public List<ByteString> list(ControlAttributes.CallerCredentials caller, InodeId inode)
-      throws StatusException {
+  public List<ByteString> list(ControlXattrs.CallerCredentials caller, InodeId inode)
+      throws ErrorCodeException {
     return Stream.concat(
             namespace.meta().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> caller.uid() == 0 || !name.startsWith(TRUSTED))
         .toList();
   }
 
-  public void set(ControlAttributes.CallerCredentials caller, SetXattr.Builder set)
-      throws IOException {
+  public void set(ControlXattrs.CallerCredentials caller, SetXattr.Builder set) throws IOException {
     InodeId inode = new InodeId(set.getInode());
     if (set.getName().equals(POOL_SET)) {
       setPoolSet(caller, inode, set.getValue());
@@ -100,7 +96,7 @@ public final class XattrHandler {
     }
     if (isControl(inode, set.getName())) {
       if (!control.set(caller, inode, set.getName().toStringUtf8(), set.getValue())) {
-        throw new StatusException(ErrorCode.EOPNOTSUPP);
+        throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
       }
       return;
     }
@@ -110,7 +106,7 @@ public final class XattrHandler {
       return;
     }
     if (!isStored(set.getName())) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     namespace.setXattr(set);
   }
@@ -119,19 +115,18 @@ public final class XattrHandler {
    * Sets the poolset. The kernel has checked only write permission, which every user has in a
    * sticky directory, so ownership is checked there.
    */
-  private void setPoolSet(
-      ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
-      throws StatusException {
+  private void setPoolSet(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
+      throws ErrorCodeException {
     options.requireWritable();
     Attributes directory = namespace.attributes(inode);
     if (directory.isSticky() && caller.uid() != 0 && caller.uid() != directory.uid()) {
-      throw new StatusException(ErrorCode.EPERM);
+      throw new ErrorCodeException(ErrorCode.EPERM);
     }
     namespace.setAttributes(
         SetAttributes.newBuilder().setInode(inode.value()).setPoolSet(name.toStringUtf8()));
   }
 
-  public void remove(ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
+  public void remove(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
       throws IOException {
     options.requireWritable();
     if (AclXattrs.handles(name)) {
@@ -143,7 +138,7 @@ public final class XattrHandler {
       return;
     }
     if (!isStored(name)) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     namespace.removeXattr(inode, name);
   }

@@ -1,10 +1,10 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -48,7 +48,7 @@ final class BlockListFetcher {
   @FunctionalInterface
   interface FileSink {
     /** Announces the blocks that are likely to come next, in order. */
-    default void expect(List<BlockId> blocks) {}
+    default void expect(List<SliceBlockId> blocks) {}
 
     FileBlockHandler begin(TargetFile target) throws InterruptedException;
   }
@@ -79,13 +79,13 @@ final class BlockListFetcher {
     Map<InodeId, FilePart> parts = new HashMap<>();
     try {
       tree.firstParts(inodes, share).forEach(part -> parts.put(part.inode(), part));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       for (TargetFile target : targets) {
         sink.begin(target).failed(WarmupFailureReasons.of(e));
       }
       return;
     }
-    List<BlockId> expected = new ArrayList<>();
+    List<SliceBlockId> expected = new ArrayList<>();
     for (TargetFile target : targets) {
       FilePart first = parts.get(target.inode());
       expected.addAll(first == null ? List.of() : first.blocks());
@@ -125,7 +125,7 @@ final class BlockListFetcher {
         work.restart();
         part = tree.partFrom(part.inode(), 0, share);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         work.skipped(WarmupFailureReasons.VANISHED);
       } else {

@@ -1,8 +1,8 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupCacheAccess;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -29,16 +29,16 @@ final class BlockPresencePrefetcher {
     UNKNOWN
   }
 
-  private final WarmupTiers tiers;
-  private final CacheTier tier;
+  private final WarmupCacheAccess tiers;
+  private final PersistentCacheTier tier;
 
   /** Upcoming blocks that have not been queried yet. */
-  private final Deque<BlockId> expected = new ArrayDeque<>();
+  private final Deque<SliceBlockId> expected = new ArrayDeque<>();
 
   /** Results of the last batch. */
-  private final Map<BlockId, BlockPresence> known = new HashMap<>();
+  private final Map<SliceBlockId, BlockPresence> known = new HashMap<>();
 
-  BlockPresencePrefetcher(WarmupTiers tiers, CacheTier tier) {
+  BlockPresencePrefetcher(WarmupCacheAccess tiers, PersistentCacheTier tier) {
     this.tiers = tiers;
     this.tier = tier;
   }
@@ -49,13 +49,13 @@ final class BlockPresencePrefetcher {
   }
 
   /** Sets the blocks that are likely to come next, in order. */
-  void expect(List<BlockId> blocks) {
+  void expect(List<SliceBlockId> blocks) {
     expected.clear();
     expected.addAll(blocks);
   }
 
   /** Announces the blocks that come now, whether or not they were expected. */
-  void next(List<BlockId> blocks) {
+  void next(List<SliceBlockId> blocks) {
     if (blocks.isEmpty()
         || known.containsKey(blocks.get(0))
         || blocks.get(0).equals(expected.peekFirst())) {
@@ -67,7 +67,7 @@ final class BlockPresencePrefetcher {
   }
 
   /** Returns the presence of one of the current blocks. */
-  BlockPresence presenceOf(BlockId block) {
+  BlockPresence presenceOf(SliceBlockId block) {
     BlockPresence answer = known.get(block);
     if (answer == null) {
       queryBatch(block);
@@ -76,8 +76,8 @@ final class BlockPresencePrefetcher {
     return answer;
   }
 
-  private void queryBatch(BlockId first) {
-    List<BlockId> batch = new ArrayList<>();
+  private void queryBatch(SliceBlockId first) {
+    List<SliceBlockId> batch = new ArrayList<>();
     if (!first.equals(expected.peekFirst())) {
       batch.add(first);
     }
@@ -86,7 +86,7 @@ final class BlockPresencePrefetcher {
     }
     known.clear();
     try {
-      Set<BlockId> there = tiers.present(tier, batch);
+      Set<SliceBlockId> there = tiers.present(tier, batch);
       batch.forEach(
           block ->
               known.put(block, there.contains(block) ? BlockPresence.THERE : BlockPresence.ABSENT));

@@ -2,10 +2,10 @@ package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WarmupTiers;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
@@ -28,8 +28,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   private static final int WAITING_PER_THREAD = 4;
   private static final long CLOSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(5);
 
-  private final WarmupTiers tiers;
-  private final List<CacheTier> wanted;
+  private final WarmupCacheAccess tiers;
+  private final List<PersistentCacheTier> wanted;
   private final WarmupShare share;
 
   /**
@@ -62,7 +62,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   private InodeSet skippedFiles = new InodeSet();
 
   BlockWarmer(
-      WarmupTiers tiers,
+      WarmupCacheAccess tiers,
       WarmupJobRequest request,
       int job,
       InFlightByteLimiter inFlight,
@@ -80,7 +80,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     this.outcomes = outcomes;
     this.cancellation = cancellation;
     this.window = window;
-    this.memcached = new BlockPresencePrefetcher(tiers, CacheTier.MEMCACHED);
+    this.memcached = new BlockPresencePrefetcher(tiers, PersistentCacheTier.MEMCACHED);
     this.waitingMax = request.threads() * WAITING_PER_THREAD;
     this.waiting = new Semaphore(waitingMax);
     this.threads =
@@ -93,14 +93,14 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
    * is admitted.
    */
   @Override
-  public void expect(List<BlockId> blocks) {
+  public void expect(List<SliceBlockId> blocks) {
     if (window == null) {
       memcached.expect(blocks);
       announceToReaders(blocks);
     }
   }
 
-  private void announceToReaders(List<BlockId> blocks) {
+  private void announceToReaders(List<SliceBlockId> blocks) {
     if (helpedByReaders) {
       tiers.expect(blocks);
     }
@@ -237,9 +237,9 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
     @Override
     public void part(FilePart part) throws InterruptedException {
-      List<BlockId> blocks = part.blocks();
+      List<SliceBlockId> blocks = part.blocks();
       boolean isAllHere = share.bytesOf(part.inode(), part.length()) == part.length();
-      if (part.plain() && isAllHere && wanted.contains(CacheTier.DISK)) {
+      if (part.plain() && isAllHere && wanted.contains(PersistentCacheTier.DISK)) {
         tiers.warmWhole(part.file(), part.offset(), blocks);
       }
       if (window != null && ahead != null) {
@@ -249,7 +249,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
       if (window != null || part.offset() > 0) { // otherwise already announced with its batch
         announceToReaders(blocks);
       }
-      for (BlockId block : blocks) {
+      for (SliceBlockId block : blocks) {
         cancellation.acquire(waiting, 1);
         BlockPresence there = inMemcached(block);
         int version;
@@ -261,7 +261,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
       }
     }
 
-    private void move(BlockId block, BlockPresence inMemcached, int version) {
+    private void move(SliceBlockId block, BlockPresence inMemcached, int version) {
       String failed = null;
       try {
         if (!cancellation.isCancelled()) {
@@ -358,8 +358,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     }
   }
 
-  private BlockPresence inMemcached(BlockId block) {
-    return wanted.contains(CacheTier.MEMCACHED)
+  private BlockPresence inMemcached(SliceBlockId block) {
+    return wanted.contains(PersistentCacheTier.MEMCACHED)
         ? memcached.presenceOf(block)
         : BlockPresence.UNKNOWN;
   }
@@ -368,13 +368,13 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
    * Caches a block in all target tiers and returns the number of bytes transferred. A failure in
    * one tier does not affect the others.
    */
-  private int cacheBlock(BlockId block, BlockPresence inMemcached)
+  private int cacheBlock(SliceBlockId block, BlockPresence inMemcached)
       throws IOException, InterruptedException {
     int moved = 0;
     IOException failure = null;
     inFlight.acquire(block.length(), cancellation);
     try {
-      for (CacheTier tier : wanted) {
+      for (PersistentCacheTier tier : wanted) {
         try {
           moved = Math.max(moved, cacheBlock(block, tier, inMemcached));
         } catch (IOException e) {
@@ -392,9 +392,9 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     return moved;
   }
 
-  private int cacheBlock(BlockId block, CacheTier tier, BlockPresence inMemcached)
+  private int cacheBlock(SliceBlockId block, PersistentCacheTier tier, BlockPresence inMemcached)
       throws IOException {
-    if (tier == CacheTier.DISK) {
+    if (tier == PersistentCacheTier.DISK) {
       return tiers.warm(block, tier, hold);
     }
     return switch (inMemcached) {

@@ -1,9 +1,9 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 
 /**
@@ -11,20 +11,20 @@ import io.curvefs.client.file.object.FileBlockLister.FilePart;
  * thread-safe.
  */
 final class HeldSpaceCounter implements BlockListFetcher.FileSink {
-  private final WarmupTiers tiers;
+  private final WarmupCacheAccess tiers;
   private final WarmupShare share;
   private final CancellationToken cancellation;
   private final InodeSet counted = new InodeSet();
-  private SpaceEstimate held = SpaceEstimate.NOTHING;
+  private WarmupSpaceEstimate held = WarmupSpaceEstimate.NOTHING;
 
-  HeldSpaceCounter(WarmupTiers tiers, WarmupShare share, CancellationToken cancellation) {
+  HeldSpaceCounter(WarmupCacheAccess tiers, WarmupShare share, CancellationToken cancellation) {
     this.tiers = tiers;
     this.share = share;
     this.cancellation = cancellation;
   }
 
   /** Returns the total so far. */
-  SpaceEstimate held() {
+  WarmupSpaceEstimate held() {
     return held;
   }
 
@@ -48,9 +48,11 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
     public void part(FilePart part) throws InterruptedException {
       cancellation.throwIfCancelled();
       if (isNew) {
-        whole |= part.length() >= WholeFileId.BYTES_MIN && tiers.holdsWhole(part.file());
+        whole |= part.length() >= FileContentVersionId.BYTES_MIN && tiers.holdsWhole(part.file());
         bytes +=
-            tiers.held(CacheTier.DISK, part.blocks()).stream().mapToLong(BlockId::length).sum();
+            tiers.held(PersistentCacheTier.DISK, part.blocks()).stream()
+                .mapToLong(SliceBlockId::length)
+                .sum();
       }
     }
 
@@ -63,7 +65,7 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
     @Override
     public void end() {
       long all = whole ? share.bytesOf(target.inode(), target.length()) : bytes;
-      held = held.plus(all, tiers.blocksOf(CacheTier.DISK, target.length(), all));
+      held = held.plus(all, tiers.blocksOf(PersistentCacheTier.DISK, target.length(), all));
     }
 
     @Override

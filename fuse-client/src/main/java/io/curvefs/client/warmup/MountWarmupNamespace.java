@@ -6,7 +6,7 @@ import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
 import java.util.List;
@@ -24,28 +24,28 @@ final class MountWarmupNamespace implements WarmupNamespace {
   }
 
   @Override
-  public Attributes root() throws StatusException {
+  public Attributes root() throws ErrorCodeException {
     return namespace.attributes(root);
   }
 
   @Override
-  public Attributes child(InodeId parent, ByteString name) throws StatusException {
+  public Attributes child(InodeId parent, ByteString name) throws ErrorCodeException {
     return namespace.attributes(namespace.child(parent, name));
   }
 
   @Override
-  public PageWithAttributes list(InodeId directory, ByteString after) throws StatusException {
+  public PageWithAttributes list(InodeId directory, ByteString after) throws ErrorCodeException {
     return namespace.listWithAttributes(directory, after);
   }
 
   @Override
   public List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share)
-      throws StatusException {
+      throws ErrorCodeException {
     return blocks.firstParts(files, share::has);
   }
 
   @Override
-  public FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws StatusException {
+  public FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws ErrorCodeException {
     return blocks.partFrom(file, chunk, share::has);
   }
 }

@@ -1,9 +1,9 @@
 package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -74,8 +74,8 @@ final class OrderedPrefetchWindow {
 
   private final int job;
   private final long bytesMax;
-  private final WarmupTiers tiers;
-  private final CacheTier tier;
+  private final WarmupCacheAccess tiers;
+  private final PersistentCacheTier tier;
   private final Path manifest;
   private final CancellationToken cancellation;
   private final LongSupplier nanoTime;
@@ -149,7 +149,7 @@ final class OrderedPrefetchWindow {
   static final class WindowEntry {
     private final InodeId inode;
     private final long length;
-    private final List<BlockId> blocks = new ArrayList<>();
+    private final List<SliceBlockId> blocks = new ArrayList<>();
 
     /** Whether no block is in flight, so that none can arrive after the file is evicted. */
     private boolean transfersDone;
@@ -171,8 +171,8 @@ final class OrderedPrefetchWindow {
   OrderedPrefetchWindow(
       int job,
       long bytesMax,
-      WarmupTiers tiers,
-      CacheTier tier,
+      WarmupCacheAccess tiers,
+      PersistentCacheTier tier,
       Path manifest,
       CancellationToken cancellation,
       LongSupplier nanoTime) {
@@ -347,7 +347,7 @@ final class OrderedPrefetchWindow {
   }
 
   /** Records a file's blocks before they are transferred. */
-  synchronized void addBlocks(WindowEntry file, List<BlockId> blocks) {
+  synchronized void addBlocks(WindowEntry file, List<SliceBlockId> blocks) {
     file.blocks.addAll(blocks);
   }
 
@@ -435,7 +435,7 @@ final class OrderedPrefetchWindow {
   }
 
   private void evict(WindowEntry file) {
-    Set<BlockId> needed = Set.of();
+    Set<SliceBlockId> needed = Set.of();
     synchronized (this) {
       TreeSet<Long> of = positions.get(file.inode);
       @Nullable WindowEntry again = of == null ? null : ahead.get(of.first());
@@ -443,7 +443,7 @@ final class OrderedPrefetchWindow {
         needed = Set.copyOf(again.blocks);
       }
     }
-    for (BlockId block : file.blocks) {
+    for (SliceBlockId block : file.blocks) {
       try {
         if (!needed.contains(block)) {
           tiers.releaseAndEvict(block, tier, job);

@@ -1,9 +1,9 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.TierSpace;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.WarmupCacheAccess;
 import java.util.Locale;
 
 /**
@@ -12,19 +12,19 @@ import java.util.Locale;
  * @param blocksMax the maximum number of blocks, regardless of their size
  * @param blocksHeld the number of blocks that cannot be evicted
  */
-record TierCapacity(CacheTier tier, TierSpace room, long blocksMax, long blocksHeld) {
+record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, long blocksHeld) {
   private static final long DISK_BLOCK_BYTES = 4096;
   private static final String UNITS = "KMGTP";
   private static final int STEP = 1024;
 
-  static TierCapacity of(CacheTier tier, WarmupTiers tiers) {
+  static TierCapacity of(PersistentCacheTier tier, WarmupCacheAccess tiers) {
     // first, because it waits until the tier has indexed its content
     TierSpace room = tiers.capacity(tier);
     return new TierCapacity(tier, room, tiers.blocksMax(tier), tiers.blocksHeld(tier));
   }
 
   /** Whether the data fits once everything that is not held has been evicted. */
-  boolean fits(SpaceEstimate need) {
+  boolean fits(WarmupSpaceEstimate need) {
     return charge(need) <= room.bytesObtainable() && need.blocks() <= blocksObtainable();
   }
 
@@ -36,7 +36,7 @@ record TierCapacity(CacheTier tier, TierSpace room, long blocksMax, long blocksH
    * Estimates the space that blocks occupy, including metadata and, on disk, rounding to whole disk
    * blocks.
    */
-  private long charge(SpaceEstimate need) {
+  private long charge(WarmupSpaceEstimate need) {
     long content = need.bytes() + need.bytes() / STEP;
     return switch (tier) {
       // On average a block's last disk block is half full; checksums are a thousandth.
@@ -48,7 +48,7 @@ record TierCapacity(CacheTier tier, TierSpace room, long blocksMax, long blocksH
   }
 
   /** Explains why data for which {@link #fits} is false does not fit, and how to fix that. */
-  String rejectionMessage(SpaceEstimate need) {
+  String rejectionMessage(WarmupSpaceEstimate need) {
     return room.bytesMax() == 0
         ? noCapacityMessage()
         : charge(need) > room.bytesObtainable() ? tooSmallFor(charge(need)) : tooFewBlocksFor(need);
@@ -79,11 +79,14 @@ record TierCapacity(CacheTier tier, TierSpace room, long blocksMax, long blocksH
     };
   }
 
-  private String tooFewBlocksFor(SpaceEstimate need) {
+  private String tooFewBlocksFor(WarmupSpaceEstimate need) {
     return ("needs %s files in the disk cache, which can take %s (with -o passthrough, a file"
             + " of 1 MiB or more counts as at least %s): mount with a larger cache_files, evict"
             + " pinned files, warm less data, or continue with --force")
-        .formatted(need.blocks(), blocksObtainable(), WholeFileId.blocksOf(WholeFileId.BYTES_MIN));
+        .formatted(
+            need.blocks(),
+            blocksObtainable(),
+            FileContentVersionId.blocksOf(FileContentVersionId.BYTES_MIN));
   }
 
   private static String text(long bytes) {

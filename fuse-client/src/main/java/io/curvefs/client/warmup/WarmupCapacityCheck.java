@@ -1,7 +1,7 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.meta.Attributes;
 import java.io.IOException;
 import java.util.StringJoiner;
@@ -12,23 +12,23 @@ import java.util.StringJoiner;
  */
 final class WarmupCapacityCheck {
   private final WarmupJobRequest request;
-  private final WarmupTiers tiers;
+  private final WarmupCacheAccess tiers;
   private final InodeSet counted = new InodeSet();
   private long files;
 
   /** Only this host's share, because the disks are local. */
-  private SpaceEstimate onDisk = SpaceEstimate.NOTHING;
+  private WarmupSpaceEstimate onDisk = WarmupSpaceEstimate.NOTHING;
 
   /** All shares, because hosts that split the work use the same servers. */
-  private SpaceEstimate inMemcached = SpaceEstimate.NOTHING;
+  private WarmupSpaceEstimate inMemcached = WarmupSpaceEstimate.NOTHING;
 
   /** Determines how much of the job's data is already held or pinned on disk. */
   @FunctionalInterface
   interface HeldSpaceProbe {
-    SpaceEstimate held() throws IOException, InterruptedException;
+    WarmupSpaceEstimate held() throws IOException, InterruptedException;
   }
 
-  WarmupCapacityCheck(WarmupJobRequest request, WarmupTiers tiers) {
+  WarmupCapacityCheck(WarmupJobRequest request, WarmupCacheAccess tiers) {
     this.request = request;
     this.tiers = tiers;
   }
@@ -45,10 +45,11 @@ final class WarmupCapacityCheck {
       return;
     }
     inMemcached =
-        inMemcached.plus(stored, tiers.blocksOf(CacheTier.MEMCACHED, file.length(), stored));
+        inMemcached.plus(
+            stored, tiers.blocksOf(PersistentCacheTier.MEMCACHED, file.length(), stored));
     if (shared >= 0) {
       files++;
-      onDisk = onDisk.plus(shared, tiers.blocksOf(CacheTier.DISK, file.length(), shared));
+      onDisk = onDisk.plus(shared, tiers.blocksOf(PersistentCacheTier.DISK, file.length(), shared));
     }
   }
 
@@ -59,10 +60,11 @@ final class WarmupCapacityCheck {
    */
   String rejectionMessage(HeldSpaceProbe probe) throws IOException, InterruptedException {
     StringJoiner why = new StringJoiner("; ");
-    for (CacheTier tier : request.storage().tiers()) {
+    for (PersistentCacheTier tier : request.storage().tiers()) {
       TierCapacity room = TierCapacity.of(tier, tiers);
-      SpaceEstimate need = tier == CacheTier.DISK ? onDisk.times(residentFraction()) : inMemcached;
-      if (tier == CacheTier.DISK && !room.fits(need) && room.blocksHeld() > 0) {
+      WarmupSpaceEstimate need =
+          tier == PersistentCacheTier.DISK ? onDisk.times(residentFraction()) : inMemcached;
+      if (tier == PersistentCacheTier.DISK && !room.fits(need) && room.blocksHeld() > 0) {
         // held data needs no additional space
         need = onDisk.minus(probe.held()).times(residentFraction());
       }

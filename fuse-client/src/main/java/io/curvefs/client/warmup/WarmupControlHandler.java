@@ -6,7 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
@@ -78,11 +78,11 @@ public final class WarmupControlHandler {
     return null;
   }
 
-  private static int number(String name, String prefix) throws StatusException {
+  private static int number(String name, String prefix) throws ErrorCodeException {
     try {
       return Integer.parseInt(name.substring(prefix.length()));
     } catch (NumberFormatException e) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 
@@ -93,7 +93,7 @@ public final class WarmupControlHandler {
       return WarmupProtocol.records(
           source.read(Integer.parseInt(both[0]), Long.parseLong(both[both.length - 1])));
     } catch (NumberFormatException e) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 
@@ -124,7 +124,7 @@ public final class WarmupControlHandler {
       case WarmupProtocol.ADD -> add(value.toStringUtf8());
       case WarmupProtocol.CANCEL -> {
         if (!jobs.cancel(number(value.toStringUtf8(), ""))) {
-          throw new StatusException(ErrorCode.ENODATA);
+          throw new ErrorCodeException(ErrorCode.ENODATA);
         }
       }
       default -> {
@@ -137,7 +137,7 @@ public final class WarmupControlHandler {
   private void part(ByteString value) throws IOException {
     int newline = indexOf(value, '\n');
     if (newline < 0) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     String token = value.substring(0, newline).toStringUtf8();
     ByteString bytes = value.substring(newline + 1);
@@ -147,7 +147,7 @@ public final class WarmupControlHandler {
       int nul = indexOf(head, '\0');
       if (nul < 0) {
         if (head.size() > WarmupProtocol.PART_BYTES) {
-          throw new StatusException(ErrorCode.E2BIG);
+          throw new ErrorCodeException(ErrorCode.E2BIG);
         }
         heads.put(token, head);
         return;
@@ -161,7 +161,7 @@ public final class WarmupControlHandler {
       jobs.upload(token, bytes);
     } catch (IOException e) {
       responses.put(token, new AddResponse(0, String.valueOf(e.getMessage())));
-      throw new StatusException(ErrorCode.ENOSPC, String.valueOf(e.getMessage()));
+      throw new ErrorCodeException(ErrorCode.ENOSPC, String.valueOf(e.getMessage()));
     }
   }
 

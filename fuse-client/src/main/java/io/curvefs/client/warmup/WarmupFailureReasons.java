@@ -1,6 +1,6 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 
@@ -25,7 +25,7 @@ final class WarmupFailureReasons {
 
   /** Whether the error means that the path does not exist. */
   static boolean isNotFound(IOException failure) {
-    return failure instanceof StatusException refused
+    return failure instanceof ErrorCodeException refused
         && switch (refused.errorCode()) {
           case ENOENT, ENOTDIR, ESTALE -> true; // ESTALE: the directory is gone
           default -> false;

@@ -1,8 +1,8 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.WarmupEntry.Kind;
@@ -61,13 +61,13 @@ final class WarmupJob {
   private volatile long beganNanos;
   private volatile boolean cancelled;
   private volatile @Nullable OrderedPrefetchWindow window;
-  private volatile @Nullable CacheCheckEvictSink inspector;
+  private volatile @Nullable WarmupCheckOrEvictSink inspector;
 
   /** The dependencies shared by all jobs of a mount. */
   record WarmupContext(
       WarmupNamespace tree,
       WarmupPathResolver paths,
-      WarmupTiers tiers,
+      WarmupCacheAccess tiers,
       WarmupJobStore store,
       InFlightByteLimiter inFlight,
       WarmupResults.WarmupCounters counters,
@@ -132,7 +132,7 @@ final class WarmupJob {
   }
 
   private WarmupJobStatus status(WarmupJobState now, long endedSeconds, String text) {
-    CacheCheckEvictSink currentInspector = inspector;
+    WarmupCheckOrEvictSink currentInspector = inspector;
     return new WarmupJobStatus(
         id,
         request,
@@ -206,7 +206,7 @@ final class WarmupJob {
     if (request.kind() != WarmupJobKind.ADD) {
       return;
     }
-    for (CacheTier tier : request.storage().tiers()) {
+    for (PersistentCacheTier tier : request.storage().tiers()) {
       for (int polls = 0; !context.tiers.exists(tier); polls++) {
         if (polls == TIER_POLLS_MAX) {
           throw new IOException("cache tier " + tier + " is no longer available on this mount");
@@ -257,7 +257,7 @@ final class WarmupJob {
     BulkPathResolver listed = new BulkPathResolver(context.tree, context.paths);
     try (WarmupEntryFile entries =
             new WarmupEntryFile(part(JobFileKind.LOOKED_AT), Long.MAX_VALUE);
-        PathList paths = new PathList(part(JobFileKind.LIST))) {
+        WarmupPathListReader paths = new WarmupPathListReader(part(JobFileKind.LIST))) {
       entries.clear();
       for (ByteString path = paths.next(); path != null; path = paths.next()) {
         cancellation.throwIfCancelled();
@@ -281,7 +281,7 @@ final class WarmupJob {
    */
   private void awaitTierScans() throws InterruptedException {
     long began = context.nanoTime.getAsLong();
-    for (CacheTier tier : request.storage().tiers()) {
+    for (PersistentCacheTier tier : request.storage().tiers()) {
       while (!context.tiers.isIndexed(tier)
           && context.nanoTime.getAsLong() - began < TIER_SCAN_TIMEOUT.toNanos()) {
         cancellation.pause(TIER_POLL_NANOS);
@@ -337,7 +337,7 @@ final class WarmupJob {
   }
 
   /** Returns how much of the counted files is held or pinned in the disk cache. */
-  private SpaceEstimate held() throws IOException, InterruptedException {
+  private WarmupSpaceEstimate held() throws IOException, InterruptedException {
     HeldSpaceCounter files = new HeldSpaceCounter(context.tiers, request.share(), cancellation);
     pass(
         new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
@@ -368,8 +368,8 @@ final class WarmupJob {
 
   private void inspect() throws IOException, InterruptedException {
     boolean evicts = request.kind() == WarmupJobKind.EVICT;
-    CacheCheckEvictSink sink =
-        new CacheCheckEvictSink(
+    WarmupCheckOrEvictSink sink =
+        new WarmupCheckOrEvictSink(
             context.tiers, request.storage().tiers(), evicts, outcomes, cancellation);
     inspector = sink;
     pass(new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, sink), outcomes);
@@ -419,7 +419,7 @@ final class WarmupJob {
         outcomes.restart();
         passAndRetry(parts, warmer);
       }
-      if (!ordered && request.storage().tiers().contains(CacheTier.MEMCACHED)) {
+      if (!ordered && request.storage().tiers().contains(PersistentCacheTier.MEMCACHED)) {
         verifyAndRepair(parts, warmer);
       }
     }

@@ -1,6 +1,6 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
 
 /**
  * The parameters of a warmup job, apart from its paths.
@@ -16,7 +16,7 @@ import io.curvefs.cache.CacheTier;
 public record WarmupJobRequest(
     WarmupJobKind kind,
     String title,
-    WarmupTarget storage,
+    WarmupTierSelection storage,
     int threads,
     long bytesPerSecond,
     boolean pin,
@@ -37,12 +37,12 @@ public record WarmupJobRequest(
     if (bytesPerSecond < 0 || windowBytes < 0) {
       throw new IllegalArgumentException("sizes must not be negative");
     }
-    if (windowBytes > 0 && (pin || share.hosts() > 1 || storage != WarmupTarget.DISK)) {
+    if (windowBytes > 0 && (pin || share.hosts() > 1 || storage != WarmupTierSelection.DISK)) {
       throw new IllegalArgumentException(
           "option --order uses the disk cache of one host and evicts files after they are"
               + " read: it cannot be combined with --pin, --distribute or another --storage");
     }
-    if (pin && !storage.tiers().contains(CacheTier.DISK)) {
+    if (pin && !storage.tiers().contains(PersistentCacheTier.DISK)) {
       throw new IllegalArgumentException(
           "option --pin requires the disk cache: memcached cannot pin data");
     }
@@ -50,7 +50,7 @@ public record WarmupJobRequest(
   }
 
   /** Creates a request with default options. */
-  public static WarmupJobRequest of(WarmupJobKind kind, String title, WarmupTarget storage) {
+  public static WarmupJobRequest of(WarmupJobKind kind, String title, WarmupTierSelection storage) {
     return new WarmupJobRequest(
         kind, title, storage, THREADS_DEFAULT, 0, false, false, WarmupShare.ALL, 0);
   }

@@ -2,8 +2,8 @@ package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.id.InodeId;
@@ -103,7 +103,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
   WarmupJobScheduler(
       WarmupNamespace tree,
       ByteString mountPoint,
-      WarmupTiers tiers,
+      WarmupCacheAccess tiers,
       Path directory,
       long bytesInFlightMax,
       MeterRegistry registry,
@@ -143,7 +143,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
       NamespaceClient namespace,
       InodeId root,
       Path mountPoint,
-      WarmupTiers tiers,
+      WarmupCacheAccess tiers,
       Path directory,
       long bytesInFlightMax,
       MeterRegistry registry)
@@ -198,7 +198,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
   // ---- commands ----
 
   /**
-   * Appends to a path list that is being uploaded; see {@link PathList}.
+   * Appends to a path list that is being uploaded; see {@link WarmupPathListReader}.
    *
    * @param token an alphanumeric upload id chosen by the caller
    */
@@ -278,8 +278,8 @@ public final class WarmupJobScheduler implements AutoCloseable {
     }
   }
 
-  private void requireTiers(WarmupTarget storage) throws IOException {
-    for (CacheTier tier : storage.tiers()) {
+  private void requireTiers(WarmupTierSelection storage) throws IOException {
+    for (PersistentCacheTier tier : storage.tiers()) {
       if (!context.tiers().exists(tier)) {
         throw new IOException(
             switch (tier) {
@@ -408,7 +408,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
   /**
    * A page of a job's failed or skipped paths, with reasons.
    *
-   * @param paths the paths in the format of {@link PathList}
+   * @param paths the paths in the format of {@link WarmupPathListReader}
    * @param next the offset of the next page, or 0 if this is the last
    */
   public record ResultPage(List<ByteString> paths, List<String> reasons, long next) {}

@@ -32,7 +32,7 @@ public record WarmupJobStatus(
     long filesFailed,
     long filesSkipped,
     String message,
-    List<TierCount> tiers) {
+    List<WarmupTierUsage> tiers) {
   public WarmupJobStatus {
     tiers = List.copyOf(tiers);
   }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
 import java.util.List;
@@ -15,21 +15,21 @@ import java.util.List;
  */
 interface WarmupNamespace {
   /** Returns the mount's root directory. */
-  Attributes root() throws StatusException;
+  Attributes root() throws ErrorCodeException;
 
   /** Looks up a name; fails with ENOENT if it does not exist. */
-  Attributes child(InodeId parent, ByteString name) throws StatusException;
+  Attributes child(InodeId parent, ByteString name) throws ErrorCodeException;
 
   /** Lists a page of entries following {@code after}, or from the start if that is empty. */
-  PageWithAttributes list(InodeId directory, ByteString after) throws StatusException;
+  PageWithAttributes list(InodeId directory, ByteString after) throws ErrorCodeException;
 
   /**
    * Returns the first part of each file that still exists, restricted to the chunks in the share.
    */
-  List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) throws StatusException;
+  List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) throws ErrorCodeException;
 
   /**
    * Returns the part of a large file that starts at a chunk; fails with ENOENT if the file is gone.
    */
-  FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws StatusException;
+  FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws ErrorCodeException;
 }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -53,7 +53,7 @@ final class WarmupPathResolver {
    * Resolves a path, following at most {@link #LINKS_MAX} symbolic links.
    *
    * @throws UnresolvablePathException if there are more links, or one leads out of the mount
-   * @throws StatusException ENOENT or ENOTDIR; other errors if a lookup failed
+   * @throws ErrorCodeException ENOENT or ENOTDIR; other errors if a lookup failed
    */
   Attributes resolve(ByteString path) throws IOException {
     Deque<Attributes> ancestors = new ArrayDeque<>(List.of(tree.root()));
@@ -66,7 +66,7 @@ final class WarmupPathResolver {
       }
       Attributes directory = ancestors.getFirst();
       if (!directory.isDirectory()) {
-        throw new StatusException(ErrorCode.ENOTDIR);
+        throw new ErrorCodeException(ErrorCode.ENOTDIR);
       }
       if (name.equals(DOT_DOT)) {
         if (ancestors.size() == 1) {

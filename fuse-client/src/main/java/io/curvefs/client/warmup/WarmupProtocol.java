@@ -20,7 +20,8 @@ import tools.jackson.databind.json.JsonMapper;
  *
  * <ul>
  *   <li>Set {@code part} to a token, a newline and bytes, repeatedly if necessary. The concatenated
- *       bytes are the request in JSON, a NUL, and the NUL-terminated paths ({@link PathList}).
+ *       bytes are the request in JSON, a NUL, and the NUL-terminated paths ({@link
+ *       WarmupPathListReader}).
  *   <li>Set {@code add} to the token, then get {@code answer.TOKEN} for the job id or the reason
  *       for rejection.
  *   <li>Set {@code cancel} to a job id.

@@ -7,7 +7,7 @@ import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -102,7 +102,7 @@ final class WarmupTreeWalker {
     PageWithAttributes page;
     try {
       page = tree.list(directory.id, cursor.after());
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         visitor.skipped(directory.path, WarmupFailureReasons.VANISHED);
       } else {

@@ -1,9 +1,9 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
 import io.curvefs.id.InodeId;
@@ -30,11 +30,11 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
    * @param uncached files that the job has counted as failed or skipped already
    */
   WarmupVerifier(
-      WarmupTiers tiers,
+      WarmupCacheAccess tiers,
       Predicate<InodeId> uncached,
       WarmupResults outcomes,
       CancellationToken stop) {
-    this.memcached = new BlockPresencePrefetcher(tiers, CacheTier.MEMCACHED);
+    this.memcached = new BlockPresencePrefetcher(tiers, PersistentCacheTier.MEMCACHED);
     this.uncached = uncached;
     this.outcomes = outcomes;
     this.stop = stop;
@@ -45,7 +45,7 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
   }
 
   @Override
-  public void expect(List<BlockId> blocks) {
+  public void expect(List<SliceBlockId> blocks) {
     memcached.expect(blocks);
   }
 
@@ -69,7 +69,7 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
     public void part(FilePart part) throws InterruptedException {
       stop.throwIfCancelled();
       memcached.next(part.blocks());
-      for (BlockId block : part.blocks()) {
+      for (SliceBlockId block : part.blocks()) {
         bytes += block.length();
         BlockPresence presence = memcached.presenceOf(block);
         if (presence != BlockPresence.THERE) {

@@ -2,7 +2,7 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -38,7 +38,7 @@ public final class WarmupXattrs {
     /**
      * Streams a file's entire content to a consumer.
      *
-     * @throws StatusException EINVAL if it is not a regular file
+     * @throws ErrorCodeException EINVAL if it is not a regular file
      */
     void read(InodeId file, ContentConsumer part) throws IOException;
 
@@ -56,9 +56,9 @@ public final class WarmupXattrs {
   }
 
   /** Returns the progress of the inode's latest job. */
-  public ByteString get(InodeId inode) throws StatusException {
+  public ByteString get(InodeId inode) throws ErrorCodeException {
     WarmupJobStatus job =
-        jobs.latestOf(inode).orElseThrow(() -> new StatusException(ErrorCode.ENODATA));
+        jobs.latestOf(inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENODATA));
     return ByteString.copyFromUtf8(progress(job));
   }
 
@@ -119,17 +119,17 @@ public final class WarmupXattrs {
     String operation = field(fields, 0);
     if (operation.equals("cancel")) {
       jobs.cancel(
-          jobs.latestOf(inode).orElseThrow(() -> new StatusException(ErrorCode.ENOENT)).id());
+          jobs.latestOf(inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENOENT)).id());
       return;
     }
     if (!operation.equals("add") || fields.size() < 3) {
       throw invalid(
           "the first line must be add or cancel, followed by single or list, and the path");
     }
-    WarmupTarget storage =
+    WarmupTierSelection storage =
         switch (fields.size() > 3 ? field(fields, 3) : "disk") {
-          case "disk" -> WarmupTarget.DISK;
-          case "kvclient", "mem", "memcached" -> WarmupTarget.MEMCACHED;
+          case "disk" -> WarmupTierSelection.DISK;
+          case "kvclient", "mem", "memcached" -> WarmupTierSelection.MEMCACHED;
           default -> throw invalid("the fourth line must be disk or kvclient");
         };
     ByteString mounted =
@@ -195,7 +195,7 @@ public final class WarmupXattrs {
   }
 
   /**
-   * Converts a path to the format of {@link PathList}.
+   * Converts a path to the format of {@link WarmupPathListReader}.
    *
    * @param relative whether a path outside the mount point is taken as relative to the file
    *     system's root
@@ -214,7 +214,9 @@ public final class WarmupXattrs {
               : WarmupPathResolver.ROOT.concat(path))
           .concat(nul);
     }
-    return ByteString.copyFromUtf8(String.valueOf(PathList.OUTSIDE)).concat(path).concat(nul);
+    return ByteString.copyFromUtf8(String.valueOf(WarmupPathListReader.OUTSIDE))
+        .concat(path)
+        .concat(nul);
   }
 
   private static List<ByteString> lines(ByteString text) {
@@ -235,7 +237,7 @@ public final class WarmupXattrs {
     return index < fields.size() ? fields.get(index).toStringUtf8().strip() : "";
   }
 
-  private static StatusException invalid(String what) {
-    return new StatusException(ErrorCode.EINVAL, what);
+  private static ErrorCodeException invalid(String what) {
+    return new ErrorCodeException(ErrorCode.EINVAL, what);
   }
 }

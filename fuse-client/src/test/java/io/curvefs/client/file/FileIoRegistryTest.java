@@ -3,7 +3,7 @@ package io.curvefs.client.file;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.lang.reflect.Proxy;
 import java.util.concurrent.CountDownLatch;
@@ -27,7 +27,7 @@ class FileIoRegistryTest {
               }
               waiting.countDown();
               waiting.await();
-              throw new StatusException(ErrorCode.BUSY, "inode " + inode.value());
+              throw new ErrorCodeException(ErrorCode.BUSY, "inode " + inode.value());
             });
   }
 

@@ -1,10 +1,10 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
-import io.curvefs.client.meta.lease.HeldLeases;
-import io.curvefs.id.GroupId;
+import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Dentry;
@@ -24,13 +24,13 @@ import org.jspecify.annotations.Nullable;
 
 /** A metadata cache with real leases and a manual clock, and builders for its responses. */
 final class CacheFixture {
-  static final GroupId GROUP = new GroupId(1);
+  static final RaftGroupId GROUP = new RaftGroupId(1);
   static final SessionId SESSION = new SessionId(1);
 
   long now = 1_000_000_000_000L;
-  final HeldLeases leases = new HeldLeases(() -> now);
+  final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(() -> now);
   final MetadataCache cache;
-  final DirectoryCache names;
+  final DirectoryListingCache names;
 
   CacheFixture(Duration timeout, Duration negativeTimeout, int files) {
     MetaOptions options =
@@ -55,7 +55,7 @@ final class CacheFixture {
 
   /** Wraps a reply to a request that is sent now. It is leased if there is a lease. */
   MetaClient.ReadResponse response(ReadReply.Builder reply) {
-    HeldLeases.LeaseStamp stamp = leases.stamp(GROUP);
+    MetadataReadLeaseTracker.LeaseStamp stamp = leases.stamp(GROUP);
     return new MetaClient.ReadResponse(reply.setLease(stamp.lease()).build(), stamp, Set.of());
   }
 
@@ -93,7 +93,8 @@ final class CacheFixture {
 
   /** Completes a mutation by this mount that changed these inodes. */
   MutationSender.MutationResult mutated(Collection<InodeId> inodes) {
-    HeldLeases.LeaseStamp stamp = leases.completeMutation(leases.beginMutation(GROUP), inodes);
+    MetadataReadLeaseTracker.LeaseStamp stamp =
+        leases.completeMutation(leases.beginMutation(GROUP), inodes);
     return new MutationSender.MutationResult(
         MutateReply.getDefaultInstance(),
         stamp,

@@ -3,8 +3,8 @@ package io.curvefs.client.meta;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
-import io.curvefs.client.meta.lease.HeldLeases;
+import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Inode;
@@ -227,7 +227,7 @@ class MetadataCacheModelTest {
     }
     Inode written = inode(file);
     MutationSender.MutationResult result = fixture.mutated(Set.of(new InodeId(file)));
-    HeldLeases.LeaseStamp stamp = result.leased(new InodeId(file));
+    MetadataReadLeaseTracker.LeaseStamp stamp = result.leased(new InodeId(file));
     inFlight.add(() -> cache.put(Attributes.of(written), stamp, CachedInode.NOT_REQUESTED));
   }
 

@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.DirectoryCache.DirectoryRead;
+import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.vfs.KernelCacheFixture;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;

@@ -21,7 +21,7 @@ class MetadataCacheTest {
   private final CacheFixture fixture =
       new CacheFixture(Duration.ofNanos(100), Duration.ofNanos(50), 500_000);
   private final MetadataCache cache = fixture.cache;
-  private final DirectoryCache names = fixture.names;
+  private final DirectoryListingCache names = fixture.names;
 
   private void put(Attributes attributes, MetadataCache.ListingState listing) {
     cache.putFetched(
@@ -67,7 +67,7 @@ class MetadataCacheTest {
 
   @Test
   void an_answer_that_is_older_than_a_change_made_here_is_not_remembered() {
-    try (DirectoryCache.DirectoryRead asked = names.beginLookup(DIR)) {
+    try (DirectoryListingCache.DirectoryRead asked = names.beginLookup(DIR)) {
       names.invalidate(DIR, NAME);
       asked.put(NAME, CacheFixture.dentry(5), 0, null);
       assertThat(names.find(DIR, NAME)).isNull();

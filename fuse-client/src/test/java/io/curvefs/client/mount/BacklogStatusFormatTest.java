@@ -2,24 +2,26 @@ package io.curvefs.client.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class BacklogStatusFormatTest {
-  private static WriteBackUsage usage(List<String> damaged) {
-    return new WriteBackUsage(2, 3, 4, 5, Duration.ZERO, 0, 0, "/journal", null, damaged);
+  private static WriteBackBacklogStats usage(List<String> damaged) {
+    return new WriteBackBacklogStats(2, 3, 4, 5, Duration.ZERO, 0, 0, "/journal", null, damaged);
   }
 
   @Test
   void what_was_damaged_is_told_with_what_waits() {
     assertThat(BacklogStatusFormat.parse(BacklogStatusFormat.of(usage(List.of()))))
-        .contains(new MountHandle.BacklogStatus(2, 4, "/journal", "", List.of()));
+        .contains(new MountControlClient.BacklogStatus(2, 4, "/journal", "", List.of()));
     assertThat(
             BacklogStatusFormat.parse(BacklogStatusFormat.of(usage(List.of("one\ntwo", "three")))))
-        .contains(new MountHandle.BacklogStatus(2, 4, "/journal", "", List.of("one two", "three")));
+        .contains(
+            new MountControlClient.BacklogStatus(
+                2, 4, "/journal", "", List.of("one two", "three")));
   }
 
   @Test

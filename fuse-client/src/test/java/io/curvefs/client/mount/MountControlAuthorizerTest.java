@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.vfs.ControlAttributes.CallerCredentials;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
@@ -69,7 +69,7 @@ class MountControlAuthorizerTest {
     try {
       new MountControlAuthorizer(MOUNTER, () -> root(mode)).require(new User(uid, Set.of(groups)));
       return true;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       assertThat(e.errorCode()).isEqualTo(ErrorCode.EACCES);
       return false;
     }
@@ -104,10 +104,10 @@ class MountControlAuthorizerTest {
         new MountControlAuthorizer(
             MOUNTER,
             () -> {
-              throw new StatusException(ErrorCode.TIMED_OUT);
+              throw new ErrorCodeException(ErrorCode.TIMED_OUT);
             });
     assertThatThrownBy(() -> rights.require(new User(OTHER, Set.of())))
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
   }
 
   @Test

@@ -2,7 +2,7 @@ package io.curvefs.client.testing;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -106,7 +106,7 @@ public final class FaultyLink implements AutoCloseable {
 
   private static boolean isExpiry(@Nullable Throwable failure) {
     return failure != null
-        && RpcErrors.unwrap(failure) instanceof StatusException refused
+        && RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
         && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
   }
 

@@ -2,10 +2,10 @@ package io.curvefs.client.testing;
 
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
@@ -126,7 +126,7 @@ public final class LocalCluster implements AutoCloseable {
             32 << 20,
             32 << 20,
             new RaftSettings(800, 3600, 0, 5_000),
-            AccessConfig.OPEN);
+            ClusterKeyConfig.OPEN);
     servers.put(
         id,
         MetaServer.start(
@@ -189,14 +189,14 @@ public final class LocalCluster implements AutoCloseable {
     try {
       return leaders
           .call(
-              new GroupId(0),
+              new RaftGroupId(0),
               RpcMethod.COORDINATE,
               request.build(),
               CoordinateReply.class,
               Deadline.in(LONG))
           .join();
     } catch (CompletionException e) {
-      if (e.getCause() instanceof StatusException refused) {
+      if (e.getCause() instanceof ErrorCodeException refused) {
         throw refused;
       }
       throw e;
@@ -345,7 +345,7 @@ public final class LocalCluster implements AutoCloseable {
             group ->
                 leaders
                     .call(
-                        new GroupId(group),
+                        new RaftGroupId(group),
                         RpcMethod.READ,
                         ReadRequest.newBuilder()
                             .setTarget(
@@ -364,12 +364,12 @@ public final class LocalCluster implements AutoCloseable {
     relay = address;
   }
 
-  public MetaClient connect(String fileSystem) throws StatusException {
+  public MetaClient connect(String fileSystem) throws ErrorCodeException {
     return connect(fileSystem, MetaOptions.DEFAULTS, new SimpleMeterRegistry());
   }
 
   public MetaClient connect(String fileSystem, MetaOptions options, MeterRegistry registry)
-      throws StatusException {
+      throws ErrorCodeException {
     return MetaClient.connect(
         relay == null ? addresses() : List.of(relay),
         fileSystem,

@@ -1,27 +1,27 @@
 package io.curvefs.client.testing;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockSource;
+import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
-import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
-import io.curvefs.client.file.object.ObjectIoProvider;
+import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
-import io.curvefs.client.file.writeback.journal.SegmentStore;
+import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -47,10 +47,10 @@ public final class LocalMount implements AutoCloseable {
   public final MetaClient meta;
   public final NamespaceClient namespace;
   public final ObjectStore objects;
-  public final ObjectIoProvider data;
+  public final ObjectFileIoProvider data;
   public final Vfs vfs;
   public final PagePool pool;
-  public final WriteBuffer buffer;
+  public final DirtyMemoryLimiter buffer;
   private final TieredBlockCache cache;
   private final Journal journal;
 
@@ -115,7 +115,7 @@ public final class LocalMount implements AutoCloseable {
       MetaOptions options,
       long writeBufferBytes,
       UnaryOperator<ObjectStore> faults,
-      SegmentStore segments,
+      JournalSegmentStore segments,
       Duration deadline)
       throws IOException {
     this(
@@ -138,14 +138,15 @@ public final class LocalMount implements AutoCloseable {
       long memoryCacheBytes,
       long passingBytes,
       UnaryOperator<ObjectStore> faults,
-      SegmentStore segments,
+      JournalSegmentStore segments,
       Duration deadline)
       throws IOException {
     meta = cluster.connect(fileSystem, options, registry);
     namespace = new NamespaceClient(meta, options);
     objects =
         faults.apply(
-            S3ObjectStore.open(cluster.s3().location(LocalCluster.BUCKET), S3Limits.DEFAULTS));
+            S3ObjectStore.open(
+                cluster.s3().location(LocalCluster.BUCKET), S3ConnectionLimits.DEFAULTS));
     journal =
         segments == null
             ? null
@@ -157,7 +158,7 @@ public final class LocalMount implements AutoCloseable {
                 WallClock.SYSTEM,
                 new SecureRandom(),
                 () -> {});
-    BlockSource source = ObjectIoProvider.source(objects, meta.fileSystem().getUuid());
+    CacheMissBlockLoader source = ObjectFileIoProvider.source(objects, meta.fileSystem().getUuid());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
     cache =
         new TieredBlockCache(
@@ -167,10 +168,10 @@ public final class LocalMount implements AutoCloseable {
             null,
             journal == null ? source : Writeback.source(journal, source),
             TieredCacheOptions.DEFAULTS);
-    buffer = new WriteBuffer(pool, writeBufferBytes);
+    buffer = new DirtyMemoryLimiter(pool, writeBufferBytes);
     Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
     data =
-        new ObjectIoProvider(
+        new ObjectFileIoProvider(
             namespace,
             objects,
             cache,
@@ -186,7 +187,7 @@ public final class LocalMount implements AutoCloseable {
             namespace, data, seen, new NoControl(), new VfsOptions(InodeId.ROOT, false, 32 << 20));
   }
 
-  private static final class NoControl implements ControlAttributes {
+  private static final class NoControl implements ControlXattrs {
     @Override
     public ByteString get(CallerCredentials asker, InodeId inode, String name) {
       return null;

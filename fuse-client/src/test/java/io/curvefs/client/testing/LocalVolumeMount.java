@@ -2,14 +2,14 @@ package io.curvefs.client.testing;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
-import io.curvefs.client.file.volume.VolumeIoProvider;
+import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
@@ -24,7 +24,7 @@ public final class LocalVolumeMount implements AutoCloseable {
   public final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   public final MetaClient meta;
   public final NamespaceClient namespace;
-  public final VolumeIoProvider contents;
+  public final VolumeFileIoProvider contents;
   public final Vfs vfs;
   private final PagePool pool;
 
@@ -45,10 +45,10 @@ public final class LocalVolumeMount implements AutoCloseable {
     VolumeMeters meters = new VolumeMeters();
     RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
     contents =
-        new VolumeIoProvider(
+        new VolumeFileIoProvider(
             namespace,
             (number, bound) -> faults.apply(volumes.open(number, bound)),
-            new WriteBuffer(pool, 48 << 20),
+            new DirtyMemoryLimiter(pool, 48 << 20),
             WallClock.SYSTEM,
             LocalMount.COMMIT_AGE,
             seen.listener(),
@@ -67,7 +67,7 @@ public final class LocalVolumeMount implements AutoCloseable {
             new VfsOptions(InodeId.ROOT, false, 32 << 20));
   }
 
-  private static final class NoControl implements ControlAttributes {
+  private static final class NoControl implements ControlXattrs {
     @Override
     public ByteString get(CallerCredentials asker, InodeId inode, String name) {
       return null;

@@ -1,6 +1,6 @@
 package io.curvefs.client.testing;
 
-import io.curvefs.client.file.writeback.journal.SegmentStore;
+import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -16,7 +16,7 @@ import java.util.TreeMap;
  * Segments in memory that lose power: of what was not forced any sectors may be there or not, in
  * any order, and so may a part of the new length. Thread-safe.
  */
-public final class LossySegments implements SegmentStore {
+public final class LossySegments implements JournalSegmentStore {
   private static final int SECTOR = 512;
 
   private final Map<Long, Content> contents = new TreeMap<>();

@@ -14,7 +14,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Chunk;
@@ -416,7 +416,7 @@ class CloneJobTest {
     for (LocalMount each : List.of(mount, other)) {
       each.namespace.listWithAttributes(source, ByteString.EMPTY);
       assertThatThrownBy(() -> each.namespace.child(source, name("new")))
-          .isInstanceOf(StatusException.class);
+          .isInstanceOf(ErrorCodeException.class);
     }
     InodeId created = create(source, file("new"));
     assertThat(other.namespace.child(source, name("new"))).isEqualTo(created);

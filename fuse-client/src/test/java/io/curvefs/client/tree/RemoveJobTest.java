@@ -12,7 +12,7 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.proto.CreateBatch;
@@ -140,7 +140,7 @@ class RemoveJobTest {
     assertThat(entries() - entries).as("a transaction may be retried").isBetween(11.0, 14.0);
     awaitInodes(1);
     assertThatThrownBy(() -> mount.vfs.lookup(ROOT, name("tree")))
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
   }
 
   @Test

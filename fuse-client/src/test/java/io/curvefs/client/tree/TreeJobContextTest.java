@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
@@ -47,7 +47,7 @@ class TreeJobContextTest {
           TaskGroup tasks = job.newGroup();
           tasks.run(
               () -> {
-                throw new StatusException(ErrorCode.EDQUOT);
+                throw new ErrorCodeException(ErrorCode.EDQUOT);
               });
           tasks.join();
         };

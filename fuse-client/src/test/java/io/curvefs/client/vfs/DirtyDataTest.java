@@ -3,11 +3,11 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.file.writeback.journal.SegmentDirectory;
-import io.curvefs.client.meta.LockClaim;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.meta.HeldFileLocks;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.objectstore.ObjectStore;
@@ -73,9 +73,10 @@ class DirtyDataTest extends WritebackFixture {
 
   private void assertNothingIsAcknowledged() {
     for (int i = 0; i < 2; i++) {
-      assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(StatusException.class);
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
-      assertThatThrownBy(this::rename).isInstanceOf(StatusException.class);
+      assertThatThrownBy(() -> mount.vfs.flushOnClose(handle))
+          .isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(this::rename).isInstanceOf(ErrorCodeException.class);
     }
   }
 
@@ -176,7 +177,7 @@ class DirtyDataTest extends WritebackFixture {
     ServerId server = cluster.running().get(0);
     cluster.stop(server);
     try {
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
     } finally {
       cluster.start(server);
       cluster.awaitGroups();
@@ -197,15 +198,15 @@ class DirtyDataTest extends WritebackFixture {
             .setType(FileLock.Type.EXCLUSIVE)
             .setLast(LockList.END)
             .build();
-    LockClaim lost = other.namespace.locks().first(file, lock).claim();
+    HeldFileLocks lost = other.namespace.locks().first(file, lock).claim();
     other.namespace.locks().set(lost, lock.toBuilder().setType(FileLock.Type.NONE).build());
     mount.namespace.locks().fence(file, lost); // a lock that cannot be reclaimed
 
-    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(ErrorCodeException.class);
     mount.namespace.locks().fence(file, null);
 
     assertNothingIsAcknowledged();
-    assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(ErrorCodeException.class);
     overwrite(file, 0, content); // opened afterwards
     assertNothingIsAcknowledged();
     mount.vfs.release(handle);
@@ -236,7 +237,7 @@ class DirtyDataTest extends WritebackFixture {
             MetaOptions.DEFAULTS,
             BUFFER_BYTES,
             this::faulty,
-            SegmentDirectory.open(journal),
+            JournalSegmentDirectory.open(journal),
             LONG);
     create();
     byte[] content = random(9, 3000);
@@ -249,9 +250,9 @@ class DirtyDataTest extends WritebackFixture {
         Files.delete(path);
       }
     }
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
     write(content, 1000, content.length);
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
 
     awaitUploaded();
     assertClosesWith(content);

@@ -7,7 +7,7 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -73,7 +73,7 @@ abstract class OnLocalMount {
   static ErrorCode refusal(ThrowingCallable call) {
     try {
       call.call();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return e.errorCode();
     } catch (Throwable e) {
       throw new AssertionError(e);

@@ -9,7 +9,7 @@ import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -158,7 +158,7 @@ class OpenCacheVfsTest {
       ByteString absent = ByteString.copyFromUtf8("absent" + i);
       assertThatThrownBy(() -> mount.vfs.lookup(root, absent))
           .isInstanceOfSatisfying(
-              StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
+              ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     }
     ByteString late = ByteString.copyFromUtf8("late");
     other.vfs.release(other.vfs.createOpen(CALLER, root, late, 0644).handle());
@@ -174,7 +174,7 @@ class OpenCacheVfsTest {
               while (!over.get()) {
                 try {
                   mount.namespace.list(root, ByteString.EMPTY, mount.namespace.beginListing());
-                } catch (StatusException e) {
+                } catch (ErrorCodeException e) {
                   throw new CompletionException(e);
                 }
               }
@@ -185,7 +185,7 @@ class OpenCacheVfsTest {
         mount.vfs.unlink(root, NAME);
         for (int look = 0; look < 3; look++) {
           assertThatThrownBy(() -> mount.vfs.lookup(root, NAME))
-              .isInstanceOf(StatusException.class);
+              .isInstanceOf(ErrorCodeException.class);
         }
       }
     } finally {

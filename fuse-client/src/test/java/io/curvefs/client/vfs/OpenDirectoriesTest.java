@@ -8,7 +8,7 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -66,7 +66,7 @@ class OpenDirectoriesTest extends OnLocalMount {
   }
 
   /** Up to so many names from an offset on, with the offset behind each. */
-  private Map<ByteString, Long> list(long handle, long offset, int room) throws StatusException {
+  private Map<ByteString, Long> list(long handle, long offset, int room) throws ErrorCodeException {
     Map<ByteString, Long> behind = new LinkedHashMap<>();
     vfs.directories()
         .read(
@@ -78,7 +78,7 @@ class OpenDirectoriesTest extends OnLocalMount {
   }
 
   /** Offsets behind all names, taken at the walk's beginning. */
-  private Map<ByteString, Long> listAll(long handle) throws StatusException {
+  private Map<ByteString, Long> listAll(long handle) throws ErrorCodeException {
     Map<ByteString, Long> all = new LinkedHashMap<>();
     long at = 0;
     while (true) {

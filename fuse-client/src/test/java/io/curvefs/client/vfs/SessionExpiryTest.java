@@ -19,7 +19,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.LockList;
@@ -439,7 +439,7 @@ class SessionExpiryTest {
         .withThrowableThat()
         .havingCause()
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EINTR));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EINTR));
   }
 
   @Test

@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.file.object.ObjectFile;
+import io.curvefs.client.file.object.ObjectBackedFileIo;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -31,7 +31,7 @@ class VfsTest extends OnLocalMount {
     vfs.write(writing.handle(), 0, random(1, 5_000_000));
     InodeId inode = vfs.lookup(root, name("f"));
 
-    ObjectFile reading = mount.data.open(inode); // as the mount does for a list of paths
+    ObjectBackedFileIo reading = mount.data.open(inode); // as the mount does for a list of paths
     mount.data.close(reading);
     vfs.flush(writing.handle());
     vfs.release(writing.handle());

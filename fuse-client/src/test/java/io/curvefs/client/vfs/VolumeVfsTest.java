@@ -9,7 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
@@ -281,7 +281,7 @@ class VolumeVfsTest {
         ByteBuffer rest = ByteBuffer.wrap(piece, from, piece.length - from);
         written += vfs.write(opened.handle(), written, rest);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
     }
     vfs.flush(opened.handle());
@@ -314,7 +314,7 @@ class VolumeVfsTest {
     InodeId inode = fill("fill", piece());
     assertThat(mount.namespace.freshAttributes(inode).allocated()).isEqualTo(128 + 32 << 20);
 
-    assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(ErrorCodeException.class);
     vfs.unlink(root, name("fill"));
     byte[] content = random(5, 5_000_000);
     cluster.inHaste(() -> write("again", content));
@@ -347,7 +347,7 @@ class VolumeVfsTest {
     while (later == null) {
       try {
         later = write("later", piece);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
         vfs.unlink(root, name("later"));
         Thread.sleep(200); // until the volume is tried again; the test's timeout bounds it
@@ -406,10 +406,10 @@ class VolumeVfsTest {
     assertThat(vfs.xattrs().get(null, below, name("curvefs.poolset")).toStringUtf8())
         .isEqualTo("ssd");
 
-    assertThatThrownBy(() -> setPoolSet(fast, "tape")).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> setPoolSet(fast, "tape")).isInstanceOf(ErrorCodeException.class);
     assertThatThrownBy(() -> setPoolSet(file, "hdd"))
         .as("it has blocks")
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
   }
 
   @Test

@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -148,7 +148,7 @@ abstract class WritebackFixture {
         .anyMatch(frame -> frame.getMethodName().equals(method));
   }
 
-  WriteBackUsage staged() {
+  WriteBackBacklogStats staged() {
     return mount.data.backlog().staged().orElseThrow();
   }
 

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -19,7 +19,7 @@ class BulkPathResolverTest {
   private final WarmupPathResolver paths =
       new WarmupPathResolver(tree, ByteString.copyFromUtf8("/mnt"));
 
-  private List<String> files(int directories, int filesOfEach) throws StatusException {
+  private List<String> files(int directories, int filesOfEach) throws ErrorCodeException {
     List<String> files = new ArrayList<>();
     for (int d = 0; d < directories; d++) {
       InodeId directory = tree.directory(tree.root().id(), "d%04d".formatted(d));
@@ -83,7 +83,7 @@ class BulkPathResolverTest {
     lookups(listed, files, files);
 
     assertThatThrownBy(() -> listed.resolve(ByteString.copyFromUtf8("/d0000/none")))
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
     tree.file(tree.child(tree.root().id(), ByteString.copyFromUtf8("d0000")).id(), "new", 7);
     assertThat(listed.resolve(ByteString.copyFromUtf8("/d0000/new")).length()).isEqualTo(7);
     assertThat(listed.resolve(ByteString.copyFromUtf8("/")).isDirectory()).isTrue();

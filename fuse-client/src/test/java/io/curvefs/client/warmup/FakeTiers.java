@@ -1,12 +1,12 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
-import io.curvefs.cache.WarmupTiers;
-import io.curvefs.cache.WholeFileId;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -23,24 +23,25 @@ import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Tiers in memory that keep what is held, and fail on demand. */
-final class FakeTiers implements WarmupTiers {
-  private final Map<CacheTier, Map<BlockId, WarmupHold>> tiers = new EnumMap<>(CacheTier.class);
-  private final Map<CacheTier, Long> bytesMax = new EnumMap<>(CacheTier.class);
+final class FakeTiers implements WarmupCacheAccess {
+  private final Map<PersistentCacheTier, Map<SliceBlockId, WarmupHold>> tiers =
+      new EnumMap<>(PersistentCacheTier.class);
+  private final Map<PersistentCacheTier, Long> bytesMax = new EnumMap<>(PersistentCacheTier.class);
 
   /** Bytes that ever came in: when they fit, nothing has to be added up. */
-  private final Map<CacheTier, Long> used = new EnumMap<>(CacheTier.class);
+  private final Map<PersistentCacheTier, Long> used = new EnumMap<>(PersistentCacheTier.class);
 
   /** Of a block that nobody holds. */
   private static final WarmupHold NOBODY = new WarmupHold(Integer.MAX_VALUE, false);
 
   /** Blocks in the order in which they were asked for. */
-  final List<BlockId> asked = new ArrayList<>();
+  final List<SliceBlockId> asked = new ArrayList<>();
 
   /** Blocks of each question what is there. */
   final List<Integer> presenceAsked = new ArrayList<>();
 
   /** Blocks that were asked for one by one whether they are there. */
-  final List<BlockId> askedAlone = new ArrayList<>();
+  final List<SliceBlockId> askedAlone = new ArrayList<>();
 
   /** How often loading a block of the slice fails. */
   final Map<Long, Integer> failures = new HashMap<>();
@@ -57,7 +58,7 @@ final class FakeTiers implements WarmupTiers {
   volatile boolean wholeFiles;
 
   /** Files that were to be kept whole. */
-  final Set<WholeFileId> keptWhole = ConcurrentHashMap.newKeySet();
+  final Set<FileContentVersionId> keptWhole = ConcurrentHashMap.newKeySet();
 
   /** How many may be warmed; more wait. */
   final Semaphore allowed = new Semaphore(Integer.MAX_VALUE / 2);
@@ -75,7 +76,7 @@ final class FakeTiers implements WarmupTiers {
   volatile boolean presenceFails;
 
   /** The tier that does not answer what is there. */
-  volatile @Nullable CacheTier silent;
+  volatile @Nullable PersistentCacheTier silent;
 
   /** Thrown when room is asked for. */
   volatile @Nullable Error defect;
@@ -86,33 +87,33 @@ final class FakeTiers implements WarmupTiers {
   private volatile long generation;
 
   /** A tier loses all it has. */
-  synchronized void lose(CacheTier tier) {
+  synchronized void lose(PersistentCacheTier tier) {
     tiers.get(tier).clear();
     generation++;
   }
 
   @Override
-  public long generation(CacheTier tier) {
+  public long generation(PersistentCacheTier tier) {
     return generation;
   }
 
-  FakeTiers tier(CacheTier tier, long max) {
+  FakeTiers tier(PersistentCacheTier tier, long max) {
     tiers.put(tier, new HashMap<>());
     bytesMax.put(tier, max);
     return this;
   }
 
   static FakeTiers disk(long max) {
-    return new FakeTiers().tier(CacheTier.DISK, max);
+    return new FakeTiers().tier(PersistentCacheTier.DISK, max);
   }
 
   @Override
-  public boolean exists(CacheTier tier) {
+  public boolean exists(PersistentCacheTier tier) {
     return tiers.containsKey(tier);
   }
 
   @Override
-  public int warm(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
+  public int warm(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) throws IOException {
     synchronized (this) {
       askedAlone.add(id);
     }
@@ -120,7 +121,8 @@ final class FakeTiers implements WarmupTiers {
   }
 
   @Override
-  public int warmMissing(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
+  public int warmMissing(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold)
+      throws IOException {
     if (!allowed.tryAcquire()) {
       waiting.countDown();
       allowed.acquireUninterruptibly();
@@ -132,7 +134,7 @@ final class FakeTiers implements WarmupTiers {
         failures.put(id.slice(), fails - 1);
         throw new IOException("object " + id + " is damaged");
       }
-      Map<BlockId, WarmupHold> there = tiers.get(tier);
+      Map<SliceBlockId, WarmupHold> there = tiers.get(tier);
       if (there.containsKey(id)) {
         there.computeIfPresent(id, (same, before) -> before.pinned() ? before : hold);
         return 0;
@@ -150,31 +152,32 @@ final class FakeTiers implements WarmupTiers {
   }
 
   @Override
-  public synchronized Set<BlockId> present(CacheTier tier, Collection<BlockId> ids)
-      throws IOException {
+  public synchronized Set<SliceBlockId> present(
+      PersistentCacheTier tier, Collection<SliceBlockId> ids) throws IOException {
     if (presenceFails || tier == silent) {
       throw new IOException("does not answer");
     }
     presenceAsked.add(ids.size());
-    Set<BlockId> there = new HashSet<>(ids);
+    Set<SliceBlockId> there = new HashSet<>(ids);
     there.retainAll(tiers.get(tier).keySet());
     return there;
   }
 
   @Override
-  public synchronized Set<BlockId> held(CacheTier tier, Collection<BlockId> ids) {
-    Set<BlockId> held = held(tier);
+  public synchronized Set<SliceBlockId> held(
+      PersistentCacheTier tier, Collection<SliceBlockId> ids) {
+    Set<SliceBlockId> held = held(tier);
     held.retainAll(ids);
     return held;
   }
 
   @Override
-  public synchronized boolean evict(BlockId id, CacheTier tier) {
+  public synchronized boolean evict(SliceBlockId id, PersistentCacheTier tier) {
     return tiers.get(tier).remove(id) != null;
   }
 
   @Override
-  public synchronized void releaseAndEvict(BlockId id, CacheTier tier, int job) {
+  public synchronized void releaseAndEvict(SliceBlockId id, PersistentCacheTier tier, int job) {
     WarmupHold hold = tiers.get(tier).get(id);
     if (hold != null && (hold == NOBODY || (hold.job() == job && !hold.pinned()))) {
       evict(id, tier);
@@ -185,7 +188,7 @@ final class FakeTiers implements WarmupTiers {
   public void release(int job) {
     releasing.accept(job);
     synchronized (this) {
-      for (Map<BlockId, WarmupHold> there : tiers.values()) {
+      for (Map<SliceBlockId, WarmupHold> there : tiers.values()) {
         there.replaceAll((id, hold) -> hold.job() == job && !hold.pinned() ? NOBODY : hold);
       }
     }
@@ -195,7 +198,8 @@ final class FakeTiers implements WarmupTiers {
   @Override
   public synchronized long unpinAll() {
     long bytes = 0;
-    for (Map.Entry<BlockId, WarmupHold> there : tiers.get(CacheTier.DISK).entrySet()) {
+    for (Map.Entry<SliceBlockId, WarmupHold> there :
+        tiers.get(PersistentCacheTier.DISK).entrySet()) {
       if (there.getValue().pinned()) {
         bytes += there.getKey().length();
         there.setValue(NOBODY);
@@ -204,8 +208,8 @@ final class FakeTiers implements WarmupTiers {
     return bytes;
   }
 
-  synchronized Set<BlockId> held(CacheTier tier) {
-    Set<BlockId> held = new HashSet<>();
+  synchronized Set<SliceBlockId> held(PersistentCacheTier tier) {
+    Set<SliceBlockId> held = new HashSet<>();
     tiers
         .get(tier)
         .forEach(
@@ -217,7 +221,7 @@ final class FakeTiers implements WarmupTiers {
     return held;
   }
 
-  synchronized Set<BlockId> blocks(CacheTier tier) {
+  synchronized Set<SliceBlockId> blocks(PersistentCacheTier tier) {
     return Set.copyOf(tiers.get(tier).keySet());
   }
 
@@ -226,33 +230,33 @@ final class FakeTiers implements WarmupTiers {
   }
 
   @Override
-  public long blocksMax(CacheTier tier) {
+  public long blocksMax(PersistentCacheTier tier) {
     return blocksMax;
   }
 
   @Override
-  public long blocksHeld(CacheTier tier) {
+  public long blocksHeld(PersistentCacheTier tier) {
     return held(tier).size();
   }
 
   @Override
-  public long blocksOf(CacheTier tier, long length, long bytes) {
-    return wholeFiles && bytes >= WholeFileId.BYTES_MIN
-        ? WholeFileId.blocksOf(length)
-        : WarmupTiers.super.blocksOf(tier, length, bytes);
+  public long blocksOf(PersistentCacheTier tier, long length, long bytes) {
+    return wholeFiles && bytes >= FileContentVersionId.BYTES_MIN
+        ? FileContentVersionId.blocksOf(length)
+        : WarmupCacheAccess.super.blocksOf(tier, length, bytes);
   }
 
   @Override
-  public void warmWhole(WholeFileId file, long offset, List<BlockId> blocks) {
+  public void warmWhole(FileContentVersionId file, long offset, List<SliceBlockId> blocks) {
     keptWhole.add(file);
   }
 
-  private long room(Set<BlockId> blocks) {
+  private long room(Set<SliceBlockId> blocks) {
     return blocks.stream().mapToLong(block -> Math.max(blockBytesMin, block.length())).sum();
   }
 
   @Override
-  public synchronized TierSpace capacity(CacheTier tier) {
+  public synchronized TierSpace capacity(PersistentCacheTier tier) {
     Error thrown = defect;
     if (thrown != null) {
       throw thrown;

@@ -1,13 +1,13 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient.EntryWithAttributes;
 import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
@@ -132,11 +132,11 @@ final class FakeTree implements WarmupNamespace {
     inodes.remove(directories.get(parent.value()).remove(name));
   }
 
-  static List<BlockId> blocksOf(InodeId file, long length) {
-    List<BlockId> blocks = new ArrayList<>();
+  static List<SliceBlockId> blocksOf(InodeId file, long length) {
+    List<SliceBlockId> blocks = new ArrayList<>();
     for (long at = 0; at < length; at += ChunkLayout.BLOCK_BYTES) {
       blocks.add(
-          new BlockId(
+          new SliceBlockId(
               file.value(), blocks.size(), (int) Math.min(ChunkLayout.BLOCK_BYTES, length - at)));
     }
     return blocks;
@@ -148,21 +148,21 @@ final class FakeTree implements WarmupNamespace {
   }
 
   @Override
-  public synchronized Attributes child(InodeId parent, ByteString name) throws StatusException {
+  public synchronized Attributes child(InodeId parent, ByteString name) throws ErrorCodeException {
     lookups.incrementAndGet();
     Long child = directories.get(parent.value()).get(name.toStringUtf8());
     if (child == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return inodes.get(child);
   }
 
   @Override
   public synchronized PageWithAttributes list(InodeId directory, ByteString after)
-      throws StatusException {
+      throws ErrorCodeException {
     AtomicInteger failures = unlistable.get(directory);
     if (failures != null && !after.isEmpty() && failures.getAndDecrement() > 0) {
-      throw new StatusException(ErrorCode.TIMED_OUT);
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT);
     }
     List<EntryWithAttributes> children = new ArrayList<>();
     Integer made = madeUp.get(directory.value());
@@ -179,7 +179,7 @@ final class FakeTree implements WarmupNamespace {
     }
     TreeMap<String, Long> names = directories.get(directory.value());
     if (names == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     for (Map.Entry<String, Long> entry : names.tailMap(after.toStringUtf8(), false).entrySet()) {
       if (children.size() == PAGE) {
@@ -219,8 +219,8 @@ final class FakeTree implements WarmupNamespace {
   private FilePart part(InodeId file, int chunk, int chunks, WarmupShare share) {
     long length = inodes.get(file.value()).length();
     int perChunk = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
-    List<BlockId> some = new ArrayList<>();
-    for (BlockId block : blocksOf(file, length)) {
+    List<SliceBlockId> some = new ArrayList<>();
+    for (SliceBlockId block : blocksOf(file, length)) {
       int of = block.index() / perChunk;
       if (of >= chunk && of < chunk + chunks && share.has(file, of)) {
         some.add(block);
@@ -237,7 +237,7 @@ final class FakeTree implements WarmupNamespace {
         version == null ? 1 : version.incrementAndGet(),
         (long) chunk * ChunkLayout.CHUNK_BYTES,
         some,
-        rest > 0 && some.stream().mapToLong(BlockId::length).sum() == rest,
+        rest > 0 && some.stream().mapToLong(SliceBlockId::length).sum() == rest,
         chunk + chunks);
   }
 }

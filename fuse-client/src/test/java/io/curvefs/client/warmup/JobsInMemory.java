@@ -62,7 +62,7 @@ abstract class JobsInMemory {
   }
 
   static WarmupJobRequest add() {
-    return WarmupJobRequest.of(WarmupJobKind.ADD, "test", WarmupTarget.DISK);
+    return WarmupJobRequest.of(WarmupJobKind.ADD, "test", WarmupTierSelection.DISK);
   }
 
   int begin(WarmupJobScheduler jobs, WarmupJobRequest request, String... paths) throws IOException {
@@ -115,6 +115,6 @@ abstract class JobsInMemory {
 
   static WarmupJobRequest with(boolean pin, boolean force, WarmupShare share, long window) {
     return new WarmupJobRequest(
-        WarmupJobKind.ADD, "test", WarmupTarget.DISK, 4, 0, pin, force, share, window);
+        WarmupJobKind.ADD, "test", WarmupTierSelection.DISK, 4, 0, pin, force, share, window);
   }
 }

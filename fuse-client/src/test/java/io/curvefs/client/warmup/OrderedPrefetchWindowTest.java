@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.id.InodeId;
 import java.io.RandomAccessFile;
 import java.nio.file.Path;
@@ -28,7 +28,7 @@ class OrderedPrefetchWindowTest {
             1,
             10,
             FakeTiers.disk(10),
-            CacheTier.DISK,
+            PersistentCacheTier.DISK,
             manifest,
             new CancellationToken(),
             System::nanoTime);

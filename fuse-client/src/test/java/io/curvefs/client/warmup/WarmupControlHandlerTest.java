@@ -90,7 +90,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
   void all_jobs_are_listed_however_much_there_is_to_say_of_them() throws IOException {
     tree.file(root, "f", 10);
     WarmupJobRequest wordy =
-        WarmupJobRequest.of(WarmupJobKind.ADD, "\u6f22".repeat(200), WarmupTarget.DISK);
+        WarmupJobRequest.of(WarmupJobKind.ADD, "\u6f22".repeat(200), WarmupTierSelection.DISK);
     List<Integer> ids = new ArrayList<>();
     tiers.defect = new StackOverflowError("x".repeat(100_000));
     ids.add(run(wordy, "/f").id());

@@ -124,7 +124,7 @@ class WarmupFilesTest {
     SavedWarmupJob job = WarmupJobStore.read(file);
     assertThat(job.origin()).isEqualTo(3);
     assertThat(job.status().request().share()).isEqualTo(new WarmupShare(1, 2));
-    assertThat(job.status().request().storage()).isEqualTo(WarmupTarget.BOTH);
+    assertThat(job.status().request().storage()).isEqualTo(WarmupTierSelection.BOTH);
 
     try (WarmupJobStore store = WarmupJobStore.open(directory)) {
       store.save(job);
@@ -141,7 +141,7 @@ class WarmupFilesTest {
     return new SavedWarmupJob(
         new WarmupJobStatus(
             id,
-            WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTarget.DISK),
+            WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTierSelection.DISK),
             WarmupJobState.WAITING,
             1,
             0,

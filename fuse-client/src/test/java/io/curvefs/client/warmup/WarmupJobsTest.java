@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -50,9 +50,9 @@ class WarmupJobsTest extends JobsInMemory {
         .isEqualTo(Map.of("/d/device", "a device", "/d/pipe", "a pipe", "/d/socket", "a socket"));
     assertThat(job.filesFailed()).isEqualTo(3);
     assertThat(job.filesSkipped()).isEqualTo(3);
-    List<BlockId> wanted = new ArrayList<>(FakeTree.blocksOf(small, 1000));
+    List<SliceBlockId> wanted = new ArrayList<>(FakeTree.blocksOf(small, 1000));
     wanted.addAll(FakeTree.blocksOf(large, 300L * MIB));
-    assertThat(tiers.blocks(CacheTier.DISK)).containsExactlyInAnyOrderElementsOf(wanted);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).containsExactlyInAnyOrderElementsOf(wanted);
     assertThat(registry.counter("curvefs.warmup.files", "outcome", "failed").count()).isEqualTo(3);
   }
 
@@ -70,7 +70,7 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(failed(job.id())).containsOnlyKeys("/f01");
     assertThat(job.filesCached()).isEqualTo(19);
     assertThat(tiers.asked).hasSize(22);
-    assertThat(tiers.asked.subList(20, 22).stream().map(BlockId::slice))
+    assertThat(tiers.asked.subList(20, 22).stream().map(SliceBlockId::slice))
         .containsExactlyInAnyOrder(files.get(0).value(), files.get(1).value());
   }
 
@@ -103,27 +103,29 @@ class WarmupJobsTest extends JobsInMemory {
 
   @Test
   void a_check_counts_whole_files_and_bytes_of_each_tier() throws IOException {
-    tiers.tier(CacheTier.MEMCACHED, PLENTY);
+    tiers.tier(PersistentCacheTier.MEMCACHED, PLENTY);
     tree.file(root, "a", 6 * MIB);
     tree.file(root, "b", 100);
-    assertThat(run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.BOTH), "/a").state())
+    assertThat(
+            run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.BOTH), "/a").state())
         .isEqualTo(WarmupJobState.DONE);
-    tiers.evict(new BlockId(tree.root().id().value() + 1, 0, 4 * MIB), CacheTier.MEMCACHED);
+    tiers.evict(
+        new SliceBlockId(tree.root().id().value() + 1, 0, 4 * MIB), PersistentCacheTier.MEMCACHED);
 
     WarmupJobStatus check =
-        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.BOTH), "/");
+        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.BOTH), "/");
 
     assertThat(check.filesCached()).isEqualTo(2);
     assertThat(check.bytesDone()).isEqualTo(6 * MIB + 100);
     assertThat(check.tiers())
         .containsExactly(
-            new TierCount(CacheTier.DISK, 1, 6 * MIB),
-            new TierCount(CacheTier.MEMCACHED, 0, 2 * MIB));
+            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 6 * MIB),
+            new WarmupTierUsage(PersistentCacheTier.MEMCACHED, 0, 2 * MIB));
   }
 
   @Test
   void memcached_is_asked_for_many_blocks_at_once_and_for_none_alone() throws IOException {
-    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, PLENTY);
+    tiers = new FakeTiers().tier(PersistentCacheTier.MEMCACHED, PLENTY);
     InodeId d = tree.directory(root, "d");
     for (int i = 0; i < 600; i++) {
       tree.file(d, "f" + i, 1000);
@@ -135,7 +137,7 @@ class WarmupJobsTest extends JobsInMemory {
 
     for (int run = 0; run < 2; run++) {
       WarmupJobStatus job =
-          run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/d");
+          run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/d");
       assertThat(job.state()).isEqualTo(WarmupJobState.DONE);
       assertThat(job.filesCached()).isEqualTo(601);
       assertThat(job.bytesMoved()).isEqualTo(run == 0 ? 600_000 + 200L * MIB : 0);
@@ -151,14 +153,14 @@ class WarmupJobsTest extends JobsInMemory {
 
   @Test
   void when_nobody_answers_what_is_there_each_block_finds_out_for_itself() throws IOException {
-    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, PLENTY);
+    tiers = new FakeTiers().tier(PersistentCacheTier.MEMCACHED, PLENTY);
     for (int i = 0; i < 20; i++) {
       tree.file(root, "f" + i, 1000);
     }
     tiers.presenceFails = true;
     WarmupJobStatus job =
-        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
-    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(20);
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/");
+    assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(20);
     assertThat(Set.copyOf(tiers.askedAlone)).hasSize(20);
     assertThat(job.filesCached()).as("none could be verified").isZero();
     assertThat(job.filesFailed()).isEqualTo(20);
@@ -166,16 +168,16 @@ class WarmupJobsTest extends JobsInMemory {
 
   @Test
   void files_that_memcached_evicts_during_a_job_are_stored_again_or_reported() throws IOException {
-    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, PLENTY);
+    tiers = new FakeTiers().tier(PersistentCacheTier.MEMCACHED, PLENTY);
     tree.file(root, "kept", 1);
     tiers.evictions.put(tree.file(root, "evicted once", 10).value(), 1);
     tiers.evictions.put(tree.file(root, "always evicted", 100).value(), 1000);
     tiers.failures.put(tree.file(root, "damaged", 1000).value(), 1000);
 
     WarmupJobStatus job =
-        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/");
 
-    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(2);
+    assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(2);
     assertThat(job.filesCached()).isEqualTo(2);
     assertThat(job.filesFailed()).isEqualTo(2);
     assertThat(job.bytesDone()).isEqualTo(11);
@@ -196,8 +198,8 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.allowed.release(1000);
 
     assertThat(end(jobs, id).state()).isEqualTo(WarmupJobState.CANCELLED);
-    assertThat(tiers.blocks(CacheTier.DISK)).hasSizeLessThan(50);
-    assertThat(tiers.held(CacheTier.DISK)).isEmpty();
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThan(50);
+    assertThat(tiers.held(PersistentCacheTier.DISK)).isEmpty();
     assertThat(jobs.cancel(999)).isFalse();
   }
 
@@ -255,11 +257,11 @@ class WarmupJobsTest extends JobsInMemory {
     }
 
     assertThat(
-            run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.DISK), "/f")
+            run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/f")
                 .filesCached())
         .isOne();
     assertThat(
-            run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTarget.DISK), "/f")
+            run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK), "/f")
                 .filesCached())
         .isOne();
   }
@@ -290,8 +292,8 @@ class WarmupJobsTest extends JobsInMemory {
       tiers.allowed.release(1);
 
       tiers.releases.acquire(2);
-      assertThat(tiers.blocks(CacheTier.DISK)).hasSize(1);
-      assertThat(tiers.held(CacheTier.DISK)).isEmpty();
+      assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSize(1);
+      assertThat(tiers.held(PersistentCacheTier.DISK)).isEmpty();
     }
   }
 
@@ -345,7 +347,7 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.allowed.release(1000);
     closing.join();
     assertThat(first.status(id).orElseThrow().state().isEnd()).as("interrupted").isFalse();
-    assertThat(tiers.blocks(CacheTier.DISK)).hasSizeLessThan(50);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThan(50);
 
     for (Path where : List.of(directory.resolve("jobs"), crashed)) {
       WarmupJobScheduler next = open(where);
@@ -469,7 +471,7 @@ class WarmupJobsTest extends JobsInMemory {
   @Test
   void shares_cover_every_chunk_exactly_once() throws IOException {
     long length = 1000L * MIB;
-    List<BlockId> wanted = new ArrayList<>();
+    List<SliceBlockId> wanted = new ArrayList<>();
     for (int i = 0; i < 40; i++) {
       wanted.addAll(FakeTree.blocksOf(tree.file(root, "small" + i, 10), 10));
     }
@@ -498,7 +500,9 @@ class WarmupJobsTest extends JobsInMemory {
     assertThatThrownBy(
             () ->
                 begin(
-                    jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/f"))
+                    jobs,
+                    WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED),
+                    "/f"))
         .hasMessageContaining("no memcached servers");
     assertThatThrownBy(() -> jobs.add(add(), "unknown", null)).hasMessage("no paths were given");
   }
@@ -508,21 +512,22 @@ class WarmupJobsTest extends JobsInMemory {
     tree.file(root, "f", 10);
     int warmup = run(add(), "/f").id();
     for (int i = 0; i < 70; i++) {
-      run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.DISK), "/f");
+      run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/f");
     }
     assertThat(opened.get(0).status(warmup)).isPresent();
   }
 
   @Test
   void what_a_server_loses_while_a_job_runs_is_brought_again() throws Exception {
-    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, PLENTY);
+    tiers = new FakeTiers().tier(PersistentCacheTier.MEMCACHED, PLENTY);
     InodeId first = tree.file(root, "f000", 10);
     for (int i = 1; i < 300; i++) {
       tree.file(root, "f%03d".formatted(i), 10);
     }
     tiers.allowed.drainPermits();
     WarmupJobScheduler jobs = open();
-    int id = begin(jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
+    int id =
+        begin(jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/");
     tiers.allowed.release(200);
     while (tiers.askedFor() < 200) {
       pause();
@@ -530,45 +535,53 @@ class WarmupJobsTest extends JobsInMemory {
     synchronized (tiers) {
       tiers.failures.put(first.value(), 1); // and a failure is retried then too
     }
-    tiers.lose(CacheTier.MEMCACHED);
+    tiers.lose(PersistentCacheTier.MEMCACHED);
     synchronized (tiers) {
       tiers.failures.put(first.value(), 1); // then too, what fails is tried once more
     }
     tiers.allowed.release(1_000);
 
     assertThat(end(jobs, id).filesCached()).isEqualTo(300);
-    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(300);
+    assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(300);
   }
 
   @Test
   void a_tier_that_is_full_or_does_not_answer_keeps_nothing_from_the_other() throws IOException {
-    tiers = FakeTiers.disk(4 * MIB).tier(CacheTier.MEMCACHED, PLENTY);
+    tiers = FakeTiers.disk(4 * MIB).tier(PersistentCacheTier.MEMCACHED, PLENTY);
     for (int i = 0; i < 4; i++) {
       tree.file(root, "f" + i, 4 * MIB);
     }
     WarmupJobRequest both =
         new WarmupJobRequest(
-            WarmupJobKind.ADD, "test", WarmupTarget.BOTH, 1, 0, false, true, WarmupShare.ALL, 0);
+            WarmupJobKind.ADD,
+            "test",
+            WarmupTierSelection.BOTH,
+            1,
+            0,
+            false,
+            true,
+            WarmupShare.ALL,
+            0);
     assertThat(run(both, "/").filesFailed()).isEqualTo(3);
-    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(4);
+    assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(4);
 
-    tiers.silent = CacheTier.MEMCACHED;
+    tiers.silent = PersistentCacheTier.MEMCACHED;
     WarmupJobStatus check =
-        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.BOTH), "/");
+        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.BOTH), "/");
     assertThat(check.filesFailed()).isZero();
     assertThat(check.tiers())
         .containsExactly(
-            new TierCount(CacheTier.DISK, 1, 4 * MIB),
-            new TierCount(CacheTier.MEMCACHED, 0, 0, "does not answer"));
+            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 4 * MIB),
+            new WarmupTierUsage(PersistentCacheTier.MEMCACHED, 0, 0, "does not answer"));
   }
 
   @Test
   void memcached_servers_that_do_not_answer_are_named_as_such() throws IOException {
-    tiers.tier(CacheTier.MEMCACHED, 0);
+    tiers.tier(PersistentCacheTier.MEMCACHED, 0);
     tree.file(root, "f", 10);
 
     WarmupJobStatus job =
-        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/f");
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/f");
 
     assertThat(job.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(job.message()).startsWith("none of the memcached servers responds");

@@ -3,8 +3,8 @@ package io.curvefs.client.warmup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -30,25 +30,29 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, 4 * MIB));
       paths.append('/').append(name).append('\0');
     }
-    BlockId pinned = new BlockId(files.get(7).value(), 0, 4 * MIB);
-    tiers.warm(pinned, CacheTier.DISK, new WarmupHold(1_000, true));
+    SliceBlockId pinned = new SliceBlockId(files.get(7).value(), 0, 4 * MIB);
+    tiers.warm(pinned, PersistentCacheTier.DISK, new WarmupHold(1_000, true));
     tiers.asked.clear();
     WarmupJobScheduler jobs = open();
     jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
     int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
     for (int i = 0; i < 40; i++) {
       InodeId file = files.get(i);
-      while (!tiers.blocks(CacheTier.DISK).contains(new BlockId(file.value(), 0, 4 * MIB))) {
+      while (!tiers
+          .blocks(PersistentCacheTier.DISK)
+          .contains(new SliceBlockId(file.value(), 0, 4 * MIB))) {
         pause();
       }
-      assertThat(tiers.blocks(CacheTier.DISK)).hasSizeLessThanOrEqualTo(32 / 4 + 1);
+      assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThanOrEqualTo(32 / 4 + 1);
       jobs.opened(file);
       jobs.closed(file);
     }
 
     assertThat(end(jobs, id).filesCached()).isEqualTo(40);
     assertThat(tiers.asked).hasSize(40);
-    assertThat(tiers.blocks(CacheTier.DISK)).as("what somebody has pinned stays").contains(pinned);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK))
+        .as("what somebody has pinned stays")
+        .contains(pinned);
   }
 
   @Test
@@ -74,7 +78,7 @@ class WarmupOrderTest extends JobsInMemory {
     WarmupJobStatus job = end(jobs, id);
     assertThat(job.filesCached() + job.filesSkipped()).isEqualTo(200);
     assertThat(skipped(id).values()).containsOnly("read before its turn came");
-    assertThat(tiers.asked).doesNotContain(new BlockId(files.get(100).value(), 0, 4 * MIB));
+    assertThat(tiers.asked).doesNotContain(new SliceBlockId(files.get(100).value(), 0, 4 * MIB));
   }
 
   /** As a PyTorch DataLoader does: batch by batch, each by the next worker, all at once. */
@@ -98,7 +102,9 @@ class WarmupOrderTest extends JobsInMemory {
           int at = step - (workers - 1 - worker) * 8; // the last one begins first
           if (at >= 0 && at < batch) {
             InodeId file = files.get((round * workers + worker) * batch + at);
-            while (!tiers.blocks(CacheTier.DISK).contains(new BlockId(file.value(), 0, MIB))) {
+            while (!tiers
+                .blocks(PersistentCacheTier.DISK)
+                .contains(new SliceBlockId(file.value(), 0, MIB))) {
               pause();
             }
             jobs.opened(file);
@@ -135,7 +141,7 @@ class WarmupOrderTest extends JobsInMemory {
     passed.addAndGet(TimeUnit.SECONDS.toNanos(10));
 
     assertThat(end(jobs, id).filesCached()).isBetween(32L + 20, 32L + 40);
-    assertThat(tiers.asked).contains(new BlockId(files.get(count - 1).value(), 0, MIB));
+    assertThat(tiers.asked).contains(new SliceBlockId(files.get(count - 1).value(), 0, MIB));
   }
 
   @Test
@@ -162,7 +168,7 @@ class WarmupOrderTest extends JobsInMemory {
       assertThat(job.state()).isEqualTo(WarmupJobState.CANCELLED);
       assertThat(job.message()).isEqualTo("the reader made no progress for 3 hours");
     }
-    assertThat(tiers.held(CacheTier.DISK)).isEmpty();
+    assertThat(tiers.held(PersistentCacheTier.DISK)).isEmpty();
   }
 
   @Test
@@ -185,7 +191,9 @@ class WarmupOrderTest extends JobsInMemory {
     for (int i = 0; i < 200; i++) {
       InodeId file = files.get(i);
       while (i != 150
-          && !tiers.blocks(CacheTier.DISK).contains(new BlockId(file.value(), 0, 4 * MIB))) {
+          && !tiers
+              .blocks(PersistentCacheTier.DISK)
+              .contains(new SliceBlockId(file.value(), 0, 4 * MIB))) {
         pause();
       }
       jobs.opened(file);
@@ -202,7 +210,13 @@ class WarmupOrderTest extends JobsInMemory {
 
   private OrderedPrefetchWindow window(long bytesMax, Path manifest) {
     return new OrderedPrefetchWindow(
-        1, bytesMax, tiers, CacheTier.DISK, manifest, new CancellationToken(), System::nanoTime);
+        1,
+        bytesMax,
+        tiers,
+        PersistentCacheTier.DISK,
+        manifest,
+        new CancellationToken(),
+        System::nanoTime);
   }
 
   private static BlockListFetcher.TargetFile target(InodeId file, long length) {
@@ -214,7 +228,7 @@ class WarmupOrderTest extends JobsInMemory {
       throws Exception {
     OrderedPrefetchWindow window = window(10);
     InodeId first = new InodeId(11);
-    BlockId block = new BlockId(11, 0, 10);
+    SliceBlockId block = new SliceBlockId(11, 0, 10);
     OrderedPrefetchWindow.WindowEntry ahead = window.admit(target(first, 10));
     window.addBlocks(ahead, List.of(block));
     window.opened(first);
@@ -228,11 +242,11 @@ class WarmupOrderTest extends JobsInMemory {
                 throw new AssertionError(e);
               }
             });
-    tiers.warm(block, CacheTier.DISK, new WarmupHold(1, false));
+    tiers.warm(block, PersistentCacheTier.DISK, new WarmupHold(1, false));
     window.markTransfersDone(ahead);
 
     assertThat(second.get()).isNotNull();
-    assertThat(tiers.blocks(CacheTier.DISK)).isEmpty();
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).isEmpty();
     assertThat(window.describe()).startsWith("1 files ahead");
   }
 

@@ -3,7 +3,7 @@ package io.curvefs.client.warmup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import org.junit.jupiter.api.Test;
@@ -23,10 +23,10 @@ class WarmupRoomTest extends JobsInMemory {
 
     WarmupJobStatus forced = run(with(false, true, WarmupShare.ALL, 0), "/");
     assertThat(forced.state()).isEqualTo(WarmupJobState.DONE);
-    assertThat(tiers.blocks(CacheTier.DISK)).hasSize(2);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSize(2);
     assertThat(failed(forced.id())).isNotEmpty();
     assertThat(failed(forced.id()).values()).allMatch(reason -> reason.contains("full"));
-    assertThat(tiers.held(CacheTier.DISK)).as("what the job held").isEmpty();
+    assertThat(tiers.held(PersistentCacheTier.DISK)).as("what the job held").isEmpty();
   }
 
   @Test
@@ -121,7 +121,15 @@ class WarmupRoomTest extends JobsInMemory {
     WarmupJobStatus job =
         run(
             new WarmupJobRequest(
-                WarmupJobKind.ADD, "", WarmupTarget.DISK, 1, 0, false, true, WarmupShare.ALL, 0),
+                WarmupJobKind.ADD,
+                "",
+                WarmupTierSelection.DISK,
+                1,
+                0,
+                false,
+                true,
+                WarmupShare.ALL,
+                0),
             "/");
     assertThat(failed(job.id())).containsOnlyKeys("/a");
   }
@@ -139,14 +147,14 @@ class WarmupRoomTest extends JobsInMemory {
 
   @Test
   void hosts_that_share_a_set_compare_all_of_it_with_the_memcached_they_share() throws IOException {
-    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, 30 * MIB);
+    tiers = new FakeTiers().tier(PersistentCacheTier.MEMCACHED, 30 * MIB);
     for (int i = 0; i < 40; i++) {
       tree.file(root, "f" + i, MIB);
     }
     WarmupShare half = new WarmupShare(1, 2);
     WarmupJobRequest request =
         new WarmupJobRequest(
-            WarmupJobKind.ADD, "test", WarmupTarget.MEMCACHED, 4, 0, false, false, half, 0);
+            WarmupJobKind.ADD, "test", WarmupTierSelection.MEMCACHED, 4, 0, false, false, half, 0);
     WarmupJobStatus refused = run(request, "/");
     assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 40.0 MiB");
@@ -160,7 +168,7 @@ class WarmupRoomTest extends JobsInMemory {
                 new WarmupJobRequest(
                     WarmupJobKind.ADD,
                     "test",
-                    WarmupTarget.MEMCACHED,
+                    WarmupTierSelection.MEMCACHED,
                     4,
                     0,
                     true,
@@ -177,15 +185,17 @@ class WarmupRoomTest extends JobsInMemory {
 
     assertThat(run(with(true, false, WarmupShare.ALL, 0), "/f").state())
         .isEqualTo(WarmupJobState.DONE);
-    assertThat(tiers.held(CacheTier.DISK)).hasSize(4);
+    assertThat(tiers.held(PersistentCacheTier.DISK)).hasSize(4);
     WarmupJobStatus again = run(with(true, false, WarmupShare.ALL, 0), "/f");
     assertThat(again.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(again.bytesMoved()).isZero();
 
     tree.file(root, "g", 4 * MIB);
     assertThat(run(add(), "/g").state()).isEqualTo(WarmupJobState.REFUSED);
-    assertThat(run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTarget.DISK), "/f").tiers())
-        .containsExactly(new TierCount(CacheTier.DISK, 1, 16 * MIB));
+    assertThat(
+            run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK), "/f")
+                .tiers())
+        .containsExactly(new WarmupTierUsage(PersistentCacheTier.DISK, 1, 16 * MIB));
     assertThat(run(add(), "/g").state()).isEqualTo(WarmupJobState.DONE);
   }
 
@@ -201,12 +211,13 @@ class WarmupRoomTest extends JobsInMemory {
     assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).contains("curvefs warmup unpin");
 
-    WarmupJobStatus unpinned = run(WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTarget.DISK));
+    WarmupJobStatus unpinned =
+        run(WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTierSelection.DISK));
     assertThat(unpinned.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(unpinned.bytesDone()).isEqualTo(16 * MIB);
     assertThat(run(with(true, false, WarmupShare.ALL, 0), "/new").state())
         .isEqualTo(WarmupJobState.DONE);
-    assertThat(tiers.held(CacheTier.DISK)).hasSize(4);
+    assertThat(tiers.held(PersistentCacheTier.DISK)).hasSize(4);
   }
 
   @Test

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.CacheTier;
-import io.curvefs.error.StatusException;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -25,7 +25,8 @@ class WarmupXattrsTest {
   @TempDir private Path directory;
   private final FakeTree tree = new FakeTree();
   private final InodeId root = tree.root().id();
-  private final FakeTiers tiers = FakeTiers.disk(1L << 40).tier(CacheTier.MEMCACHED, 1L << 40);
+  private final FakeTiers tiers =
+      FakeTiers.disk(1L << 40).tier(PersistentCacheTier.MEMCACHED, 1L << 40);
   private WarmupJobScheduler jobs;
 
   @BeforeEach
@@ -61,7 +62,7 @@ class WarmupXattrsTest {
   }
 
   private static void await(WarmupXattrs attributes, InodeId inode, String progress)
-      throws StatusException {
+      throws ErrorCodeException {
     while (!attributes.get(inode).toStringUtf8().equals(progress)) {
       LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
       assertThat(Thread.currentThread().isInterrupted()).as("it never comes").isFalse();
@@ -74,8 +75,8 @@ class WarmupXattrsTest {
     WarmupXattrs attributes = attributes();
     attributes.set(file, lines("add", "single", "/f", "kvclient", "/mnt", "/"));
     await(attributes, file, "finished");
-    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(1);
-    assertThat(tiers.blocks(CacheTier.DISK)).isEmpty();
+    assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(1);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK)).isEmpty();
   }
 
   @Test
@@ -96,7 +97,7 @@ class WarmupXattrsTest {
     await(attributes, d, "cancelled");
     assertThatThrownBy(() -> attributes.set(root, lines("cancel")))
         .as("of another inode")
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
   }
 
   @Test

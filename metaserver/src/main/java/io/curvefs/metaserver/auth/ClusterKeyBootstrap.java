@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.auth;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.node.MetaServerConfig;
@@ -180,7 +180,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
             ClientCredentials.anonymous(),
             KeyRequest.newBuilder().setFounder(config.id().value()));
         return true;
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (!RpcErrors.isAuthFailure(e)) {
           return false;
         }
@@ -193,7 +193,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
             ClientCredentials.of(TokenSource.of(config.access().tokenFile()), ""),
             KeyRequest.newBuilder());
         return true;
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         boolean isFinal = RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED;
         if (isFinal && !hasKey && (first().equals(config.id()) || closed.contains(keyGenerator))) {
           throw new IOException(
@@ -218,7 +218,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
         keys.store(theirs);
       }
     } catch (CompletionException e) {
-      if (RpcErrors.unwrap(e) instanceof StatusException refused) {
+      if (RpcErrors.unwrap(e) instanceof ErrorCodeException refused) {
         throw refused;
       }
       throw e;

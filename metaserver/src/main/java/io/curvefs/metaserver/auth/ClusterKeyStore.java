@@ -2,9 +2,9 @@ package io.curvefs.metaserver.auth;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.membership.HeartbeatCredentials;
+import io.curvefs.metaserver.membership.HeartbeatAuthState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.proto.Closure;
@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
  * Holds this server's copy of the cluster key and the current stage of authentication enforcement.
  * Thread-safe.
  */
-public final class ClusterKeyStore implements HeartbeatCredentials {
+public final class ClusterKeyStore implements HeartbeatAuthState {
   private static final Logger log = LoggerFactory.getLogger(ClusterKeyStore.class);
   private final DataDirectory directory;
   private final MetaServerConfig config;
@@ -132,10 +132,10 @@ public final class ClusterKeyStore implements HeartbeatCredentials {
   /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
   synchronized void advance(KeptKey step) throws IOException {
     if (!step.hasKey() || step.getClosure() == Closure.UNRECOGNIZED) {
-      throw new StatusException(ErrorCode.BAD_REQUEST);
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
     }
     if (stored.hasKey() && !stored.getKey().equals(step.getKey())) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,
           "metaserver "
               + config.id()
@@ -228,9 +228,9 @@ public final class ClusterKeyStore implements HeartbeatCredentials {
   /**
    * Returns the grant of the first valid token.
    *
-   * @throws StatusException BAD_TOKEN with the first token's problem if none is valid
+   * @throws ErrorCodeException BAD_TOKEN with the first token's problem if none is valid
    */
-  Grant authenticate(List<SignedGrant> tokens) throws StatusException {
+  Grant authenticate(List<SignedGrant> tokens) throws ErrorCodeException {
     KeptKey now = stored;
     List<Grant> ours =
         tokens.stream()
@@ -246,7 +246,7 @@ public final class ClusterKeyStore implements HeartbeatCredentials {
     return best;
   }
 
-  void requireValid(Grant grant) throws StatusException {
+  void requireValid(Grant grant) throws ErrorCodeException {
     String problem = problem(grant);
     if (problem != null) {
       throw refusal(GrantChecks.name(grant) + problem);
@@ -262,8 +262,8 @@ public final class ClusterKeyStore implements HeartbeatCredentials {
         : null;
   }
 
-  private static StatusException refusal(String why) {
-    return new StatusException(
+  private static ErrorCodeException refusal(String why) {
+    return new ErrorCodeException(
         ErrorCode.BAD_TOKEN,
         why + ": an admin can create a new one with 'curvefs cluster token create'");
   }

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.auth;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.membership.HeartbeatSender;
 import io.curvefs.proto.Asker;
@@ -64,8 +64,8 @@ public record RequestAuthorizer(
     return new ConnectionAuthorizer(from, hasTls);
   }
 
-  private static StatusException authenticationRequired() {
-    return new StatusException(
+  private static ErrorCodeException authenticationRequired() {
+    return new ErrorCodeException(
         ErrorCode.NO_TOKEN,
         "authentication required: create a token ('curvefs cluster token create'), and"
             + " upgrade clients that do not support tokens");
@@ -88,7 +88,7 @@ public record RequestAuthorizer(
     }
 
     @Override
-    public void authorize(RpcMethod method) throws StatusException {
+    public void authorize(RpcMethod method) throws ErrorCodeException {
       if (method != RpcMethod.ENTER && method != RpcMethod.KEY) {
         requireAuthenticated();
       } else if (!hasTls) {
@@ -96,7 +96,7 @@ public record RequestAuthorizer(
       }
     }
 
-    private void requireAuthenticated() throws StatusException {
+    private void requireAuthenticated() throws ErrorCodeException {
       if (caller.hasGrant()) {
         keys.requireValid(caller.getGrant());
       } else if (keys.authStage() == Closure.CLOSURE_CLOSED) {
@@ -109,13 +109,13 @@ public record RequestAuthorizer(
         RpcMethod method, MessageLite request, Deadline deadline) {
       try {
         return authorizeAndHandle(method, request, deadline);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         return CompletableFuture.failedFuture(e);
       }
     }
 
     private CompletableFuture<? extends MessageLite> authorizeAndHandle(
-        RpcMethod method, MessageLite request, Deadline deadline) throws StatusException {
+        RpcMethod method, MessageLite request, Deadline deadline) throws ErrorCodeException {
       Grant grant = caller.getGrant();
       return switch (method) {
         case ENTER -> authenticate((EnterRequest) request);
@@ -133,7 +133,8 @@ public record RequestAuthorizer(
           MutateRequest mutate = (MutateRequest) request;
           boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers take locks too
           if (grant.getReadOnly() && !locks) {
-            throw new StatusException(ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only");
+            throw new ErrorCodeException(
+                ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only");
           }
           yield authorizeTarget(mutate.getTarget(), method, request, deadline);
         }
@@ -151,7 +152,7 @@ public record RequestAuthorizer(
       };
     }
 
-    private void requireAdmin() throws StatusException {
+    private void requireAdmin() throws ErrorCodeException {
       if (!GrantChecks.isAdmin(caller.getGrant())) {
         throw GrantChecks.permissionDenied(caller.getGrant());
       }
@@ -163,7 +164,7 @@ public record RequestAuthorizer(
      */
     private CompletableFuture<? extends MessageLite> authorizeTarget(
         Target target, RpcMethod method, MessageLite request, Deadline deadline)
-        throws StatusException {
+        throws ErrorCodeException {
       Grant grant = caller.getGrant();
       if (!GrantChecks.covers(grant, target.getFileSystem())) {
         throw GrantChecks.permissionDenied(grant);
@@ -192,7 +193,7 @@ public record RequestAuthorizer(
     }
 
     private CompletableFuture<EnterReply> authenticate(EnterRequest request)
-        throws StatusException {
+        throws ErrorCodeException {
       Grant grant = keys.authenticate(request.getTokensList());
       caller = caller.toBuilder().setGrant(grant).build();
       session = 0;
@@ -206,7 +207,7 @@ public record RequestAuthorizer(
           });
     }
 
-    private CompletableFuture<KeyReply> key(KeyRequest request) throws StatusException {
+    private CompletableFuture<KeyReply> key(KeyRequest request) throws ErrorCodeException {
       if (request.getFounder() != 0) {
         return runBlocking(() -> keyForInitialServer(request.getFounder()));
       }

@@ -3,11 +3,11 @@ package io.curvefs.metaserver.backup;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowView.Row;
-import io.curvefs.metaserver.store.StateStore.RowSnapshot;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BackupRow;
@@ -45,11 +45,11 @@ public final class BackupService implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(BackupService.class);
 
   private final ServerInfo self;
-  private final Function<GroupId, @Nullable RaftGroup<?>> groups;
+  private final Function<RaftGroupId, @Nullable RaftGroupReplica<?>> groups;
   private final Executor readers;
   private final LongSupplier nanoTime;
   private final ScheduledExecutorService timer;
-  private final Map<GroupId, GroupBackupSnapshot> snapshots = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, GroupBackupSnapshot> snapshots = new ConcurrentHashMap<>();
 
   /**
    * Creates the service.
@@ -60,7 +60,7 @@ public final class BackupService implements AutoCloseable {
    */
   public BackupService(
       ServerInfo self,
-      Function<GroupId, @Nullable RaftGroup<?>> groups,
+      Function<RaftGroupId, @Nullable RaftGroupReplica<?>> groups,
       Executor readers,
       LongSupplier nanoTime,
       ScheduledExecutorService timer) {
@@ -73,7 +73,7 @@ public final class BackupService implements AutoCloseable {
   }
 
   public CompletableFuture<BackupReply> handle(BackupRequest request) {
-    GroupId group = new GroupId(request.getGroup());
+    RaftGroupId group = new RaftGroupId(request.getGroup());
     try {
       return switch (request.getKindCase()) {
         case HOLD -> hold(group, request.getNumber()).frozen;
@@ -88,17 +88,17 @@ public final class BackupService implements AutoCloseable {
           yield CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
         }
         case KIND_NOT_SET ->
-            throw new StatusException(
+            throw new ErrorCodeException(
                 ErrorCode.BAD_REQUEST, "this metaserver does not support the request: upgrade it");
       };
-    } catch (StatusException | NotLeaderException e) {
+    } catch (ErrorCodeException | NotLeaderException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
-  private GroupBackupSnapshot hold(GroupId group, long number)
-      throws StatusException, NotLeaderException {
-    RaftGroup<?> raft = groups.apply(group);
+  private GroupBackupSnapshot hold(RaftGroupId group, long number)
+      throws ErrorCodeException, NotLeaderException {
+    RaftGroupReplica<?> raft = groups.apply(group);
     if (raft == null || raft.leaderTerm() < 0) {
       throw new NotLeaderException(null);
     }
@@ -109,14 +109,14 @@ public final class BackupService implements AutoCloseable {
       return fresh;
     }
     if (present.number != number) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.IN_USE,
           "another 'curvefs backup' is running, or was killed less than two minutes ago");
     }
     return present; // retried request
   }
 
-  private GroupBackupSnapshot find(GroupId group, long number) throws StatusException {
+  private GroupBackupSnapshot find(RaftGroupId group, long number) throws ErrorCodeException {
     GroupBackupSnapshot snapshot = snapshots.get(group);
     if (snapshot == null || snapshot.number != number) {
       throw expiredError(group);
@@ -124,8 +124,8 @@ public final class BackupService implements AutoCloseable {
     return snapshot;
   }
 
-  private static StatusException expiredError(GroupId group) {
-    return new StatusException(
+  private static ErrorCodeException expiredError(RaftGroupId group) {
+    return new ErrorCodeException(
         ErrorCode.WRONG_STATE,
         "group " + group + " timed out waiting for the backup: run the backup again");
   }
@@ -154,10 +154,10 @@ public final class BackupService implements AutoCloseable {
 
   /** The snapshot of one Raft group for one backup. */
   private final class GroupBackupSnapshot {
-    final GroupId group;
+    final RaftGroupId group;
     final long number;
     final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
-    private final RaftGroup<?> raft;
+    private final RaftGroupReplica<?> raft;
 
     @GuardedBy("this")
     private boolean isHeld = true;
@@ -175,7 +175,7 @@ public final class BackupService implements AutoCloseable {
     @GuardedBy("this")
     private @Nullable RowSnapshot rows;
 
-    GroupBackupSnapshot(GroupId group, long number, RaftGroup<?> raft) {
+    GroupBackupSnapshot(RaftGroupId group, long number, RaftGroupReplica<?> raft) {
       this.group = group;
       this.number = number;
       this.raft = raft;
@@ -187,14 +187,14 @@ public final class BackupService implements AutoCloseable {
               (drained, failure) -> {
                 try {
                   frozen.complete(freeze());
-                } catch (StatusException | NotLeaderException | RuntimeException e) {
+                } catch (ErrorCodeException | NotLeaderException | RuntimeException e) {
                   frozen.completeExceptionally(e);
                   end(this);
                 }
               });
     }
 
-    private synchronized BackupReply freeze() throws StatusException, NotLeaderException {
+    private synchronized BackupReply freeze() throws ErrorCodeException, NotLeaderException {
       if (hasEnded) {
         throw expiredError(group);
       }

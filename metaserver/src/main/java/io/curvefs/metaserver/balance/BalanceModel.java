@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
@@ -20,7 +20,7 @@ final class BalanceModel {
    * The coordinator group. Its leader drives balancing and mounts have to locate it, so it moves
    * only when necessary.
    */
-  static final GroupId COORDINATOR = new GroupId(0);
+  static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   /** Free disk space to keep. Below half of this, a server rejects file creation. */
   private static final long RESERVE_BYTES = 2L << 30;

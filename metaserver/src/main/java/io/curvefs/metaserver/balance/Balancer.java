@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,7 +18,7 @@ public final class Balancer {
    */
   public static List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits) {
     BalanceModel cluster = new BalanceModel(picture, limits);
-    InFlightMoves inFlight = new InFlightMoves(cluster, picture);
+    InFlightRebalanceSteps inFlight = new InFlightRebalanceSteps(cluster, picture);
     // first: leader transfers are quick and need a group with no other change in flight
     new LeaderBalancer(cluster, inFlight).begin();
     if (limits.movesReplicas()) {
@@ -49,17 +49,17 @@ public final class Balancer {
   public static LoadSpread leaderLoadSpread(
       ClusterPlacementState picture, BalanceThresholds limits) {
     BalanceModel cluster = new BalanceModel(picture, limits);
-    return new LeaderBalancer(cluster, new InFlightMoves(cluster, List.of())).spread();
+    return new LeaderBalancer(cluster, new InFlightRebalanceSteps(cluster, List.of())).spread();
   }
 
   /**
    * Returns the groups whose replica on a leaving server has no replacement server. The server must
    * not leave while there are any.
    */
-  public static List<GroupId> groupsWithoutReplacement(
+  public static List<RaftGroupId> groupsWithoutReplacement(
       ClusterPlacementState picture, BalanceThresholds limits, ServerId leaving) {
     BalanceModel cluster = new BalanceModel(picture, limits);
-    InFlightMoves nothing = new InFlightMoves(cluster, List.of());
+    InFlightRebalanceSteps nothing = new InFlightRebalanceSteps(cluster, List.of());
     return new ReplicaRepairPlanner(cluster, new ReplicaLoads(cluster), nothing)
         .groupsWithoutReplacement(leaving);
   }

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
@@ -27,7 +27,7 @@ public record ClusterPlacementState(
     List<ServerView> servers,
     List<GroupView> groups,
     List<RebalanceStep> inFlight,
-    Set<GroupId> frozenGroups) {
+    Set<RaftGroupId> frozenGroups) {
   public ClusterPlacementState {
     servers = List.copyOf(servers);
     groups = List.copyOf(groups);
@@ -41,7 +41,7 @@ public record ClusterPlacementState(
   }
 
   /** Returns a copy in which the given groups must not be changed. */
-  public ClusterPlacementState with(Set<GroupId> newFrozenGroups) {
+  public ClusterPlacementState with(Set<RaftGroupId> newFrozenGroups) {
     return new ClusterPlacementState(servers, groups, inFlight, newFrozenGroups);
   }
 
@@ -52,7 +52,7 @@ public record ClusterPlacementState(
     if (all.isEmpty()) {
       return this;
     }
-    Map<GroupId, GroupView> changed = new LinkedHashMap<>();
+    Map<RaftGroupId, GroupView> changed = new LinkedHashMap<>();
     groups.forEach(group -> changed.put(group.id(), group));
     Map<ServerId, Long> moreBytes = new HashMap<>();
     for (RebalanceStep step : all) {
@@ -111,7 +111,7 @@ public record ClusterPlacementState(
    * @param lagging the members whose log is lagging or whose progress is unknown
    */
   public record GroupView(
-      GroupId id,
+      RaftGroupId id,
       List<ServerId> members,
       @Nullable ServerId leader,
       Set<ServerId> lagging,

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
@@ -30,7 +30,7 @@ final class LeaderBalancer {
   private static final int UNEVEN_GAINS = 2;
 
   private final BalanceModel cluster;
-  private final InFlightMoves inFlight;
+  private final InFlightRebalanceSteps inFlight;
   private final Map<ServerId, Double> loads = new HashMap<>();
   private final double mean;
   private final double gainMin;
@@ -38,9 +38,9 @@ final class LeaderBalancer {
   /** Candidate moves, by current leader. */
   private final Map<ServerId, List<CandidateMove>> moves = new HashMap<>();
 
-  private record CandidateMove(GroupId group, ServerId from, ServerId to, double operations) {}
+  private record CandidateMove(RaftGroupId group, ServerId from, ServerId to, double operations) {}
 
-  LeaderBalancer(BalanceModel cluster, InFlightMoves inFlight) {
+  LeaderBalancer(BalanceModel cluster, InFlightRebalanceSteps inFlight) {
     this.cluster = cluster;
     this.inFlight = inFlight;
     for (ServerView server : cluster.servers()) {

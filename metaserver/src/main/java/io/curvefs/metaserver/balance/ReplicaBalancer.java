@@ -21,7 +21,7 @@ import java.util.stream.Collectors;
  * fraction, {@link BalanceThresholds#replicaGainMin}, of the load it moves, so the process
  * terminates under constant load.
  */
-record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightMoves inFlight) {
+record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightRebalanceSteps inFlight) {
   /** Minimum number of the least loaded servers per zone that are considered as targets. */
   private static final int TARGETS_MIN = 4;
 

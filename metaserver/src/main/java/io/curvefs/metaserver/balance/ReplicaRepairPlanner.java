@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
@@ -40,12 +40,12 @@ final class ReplicaRepairPlanner {
 
   private final BalanceModel cluster;
   private final ReplicaLoads loads;
-  private final InFlightMoves inFlight;
+  private final InFlightRebalanceSteps inFlight;
 
   /** Whether a missing replica is waiting for a busy server. */
   private boolean isWaiting;
 
-  ReplicaRepairPlanner(BalanceModel cluster, ReplicaLoads loads, InFlightMoves inFlight) {
+  ReplicaRepairPlanner(BalanceModel cluster, ReplicaLoads loads, InFlightRebalanceSteps inFlight) {
     this.cluster = cluster;
     this.loads = loads;
     this.inFlight = inFlight;
@@ -78,7 +78,7 @@ final class ReplicaRepairPlanner {
   }
 
   /** Returns the groups for which no other server can replace this one. */
-  List<GroupId> groupsWithoutReplacement(ServerId leaving) {
+  List<RaftGroupId> groupsWithoutReplacement(ServerId leaving) {
     return cluster.groups().stream()
         .filter(group -> group.members().contains(leaving))
         .filter(group -> group.members().size() <= cluster.limits().replicas())

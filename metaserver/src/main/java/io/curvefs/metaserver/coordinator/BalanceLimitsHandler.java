@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.proto.BalanceLimits;
@@ -74,9 +74,10 @@ record BalanceLimitsHandler(Coordinator coordinator) {
     return CoordinateReply.newBuilder().setBalanceLimits(of(tables)).build();
   }
 
-  private static void requireAllServersUpgraded(CoordinatorTables tables) throws StatusException {
+  private static void requireAllServersUpgraded(CoordinatorTables tables)
+      throws ErrorCodeException {
     if (!tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE).isEmpty()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,
           "limits can be set only when all metaservers run this version: upgrade "
               + tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE)
@@ -84,7 +85,7 @@ record BalanceLimitsHandler(Coordinator coordinator) {
     }
   }
 
-  static void validate(BalanceLimits limits) throws StatusException {
+  static void validate(BalanceLimits limits) throws ErrorCodeException {
     int lostAfter = limits.getLostAfterSeconds();
     if (limits.hasLostAfterSeconds()
         && (lostAfter < LOST_AFTER_SECONDS_MIN || lostAfter > LOST_AFTER_SECONDS_MAX)) {
@@ -111,7 +112,7 @@ record BalanceLimitsHandler(Coordinator coordinator) {
     }
   }
 
-  private static StatusException bad(String why) {
-    return new StatusException(ErrorCode.BAD_REQUEST, why);
+  private static ErrorCodeException bad(String why) {
+    return new ErrorCodeException(ErrorCode.BAD_REQUEST, why);
   }
 }

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.done;
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.nextEpoch;
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.outcome;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.done;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.nextEpoch;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.outcome;
 
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -70,7 +70,7 @@ final class CacheClusterChanges {
       return outcome(CoordinatorOutcome.Kind.NO_CACHE_CLUSTER);
     }
     if (!fileSystem.getCacheCluster().equals(bind.getCluster())) {
-      CoordinatorReplica.put(rows, fileSystem.toBuilder().setCacheCluster(bind.getCluster()));
+      CoordinatorStateMachine.put(rows, fileSystem.toBuilder().setCacheCluster(bind.getCluster()));
       nextEpoch(tables, rows);
     }
     return done(fileSystem.getId());

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.BindCacheCluster;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -50,7 +50,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
   }
 
   CompletableFuture<CoordinateReply> put(
-      Coordinator.LeaderTerm reign, PutCacheClusterRequest request) throws StatusException {
+      Coordinator.LeaderTerm reign, PutCacheClusterRequest request) throws ErrorCodeException {
     String name = request.getName();
     PutCacheCluster.Builder put =
         PutCacheCluster.newBuilder().setCluster(checked(request)).setReplace(request.getReplace());
@@ -75,16 +75,16 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
         });
   }
 
-  private static StatusException nameTaken(String name) {
-    return new StatusException(
+  private static ErrorCodeException nameTaken(String name) {
+    return new ErrorCodeException(
         ErrorCode.NAME_TAKEN,
         "memcached cluster '"
             + name
             + "' already exists with different servers: use --replace to change them");
   }
 
-  private static CacheCluster checked(PutCacheClusterRequest request) throws StatusException {
-    if (!FileSystemJobs.NAME.matcher(request.getName()).matches()) {
+  private static CacheCluster checked(PutCacheClusterRequest request) throws ErrorCodeException {
+    if (!CoordinatorJobRunner.NAME.matcher(request.getName()).matches()) {
       throw bad(
           "'"
               + request.getName()
@@ -118,8 +118,8 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
         .build();
   }
 
-  private static StatusException bad(String detail) {
-    return new StatusException(ErrorCode.BAD_REQUEST, detail);
+  private static ErrorCodeException bad(String detail) {
+    return new ErrorCodeException(ErrorCode.BAD_REQUEST, detail);
   }
 
   CompletableFuture<CoordinateReply> remove(
@@ -132,7 +132,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
                 RemoveCacheCluster.newBuilder().setName(name).setVersion(request.getVersion())),
         outcome ->
             outcome.getKind() == CoordinatorOutcome.Kind.IN_USE
-                ? new StatusException(
+                ? new ErrorCodeException(
                     ErrorCode.IN_USE,
                     ("memcached cluster '%s' is used by file systems (%s): unbind them"
                             + " first with 'curvefs cachecluster unbind --fs NAME'")
@@ -140,8 +140,8 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
                 : changedConcurrently(ErrorCode.WRONG_STATE, name));
   }
 
-  private static StatusException changedConcurrently(ErrorCode refusal, String name) {
-    return new StatusException(
+  private static ErrorCodeException changedConcurrently(ErrorCode refusal, String name) {
+    return new ErrorCodeException(
         refusal,
         "memcached cluster '"
             + name
@@ -163,7 +163,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
                     case NO_CACHE_CLUSTER -> noSuch(request.getCluster(), coordinator.tables());
                     case NOT_FOUND -> coordinator.tables().noSuchFileSystem(name);
                     default ->
-                        new StatusException(
+                        new ErrorCodeException(
                             ErrorCode.WRONG_STATE,
                             "file system '"
                                 + name
@@ -172,13 +172,13 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
         });
   }
 
-  static StatusException noSuch(String name, CoordinatorTables tables) {
+  static ErrorCodeException noSuch(String name, CoordinatorTables tables) {
     List<String> names = tables.cacheClusters().stream().map(CacheCluster::getName).toList();
     String known =
         names.isEmpty()
             ? "none is registered yet; add one with 'curvefs cachecluster add'"
             : "registered clusters: " + String.join(", ", names);
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.NO_SUCH_CACHE_CLUSTER, "no memcached cluster '" + name + "': " + known);
   }
 }

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
@@ -38,7 +38,8 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
     int last = tables.groups().stream().mapToInt(GroupInfo::getId).max().orElse(0);
     FormGroups.Builder form = FormGroups.newBuilder();
-    for (List<ServerId> members : GroupPlacement.choose(picture, BalanceJobs.limits(tables))) {
+    for (List<ServerId> members :
+        GroupPlacement.choose(picture, BalanceStepExecutor.limits(tables))) {
       form.addGroups(
           GroupInfo.newBuilder()
               .setId(++last)
@@ -88,7 +89,7 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     if (missing.isEmpty() || !mayGrow(leaderTerm, tables)) {
       return false;
     }
-    Set<GroupId> led =
+    Set<RaftGroupId> led =
         leaderTerm.reports().picture(tables, List.of()).groups().stream()
             .filter(group -> group.leader() != null)
             .map(ClusterPlacementState.GroupView::id)
@@ -97,7 +98,7 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     AddPartitions.Builder add =
         AddPartitions.newBuilder().setFileSystem(fileSystem.getId()).setFirst(first);
     for (int group : missing) {
-      if (!led.contains(new GroupId(group))) {
+      if (!led.contains(new RaftGroupId(group))) {
         break; // skip no group, so that a retry assigns each group the same partition number
       }
       steps.createPartition(

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.raft.LeadershipListener;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -32,7 +32,7 @@ public final class Coordinator {
   /** A client that sends no heartbeat for this long is fenced. */
   public static final Duration LEASE = Duration.ofSeconds(20);
 
-  private volatile @Nullable RaftGroup<CoordinatorOutcome> raft;
+  private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> raft;
   private final WallClock clock;
   private final LongSupplier nanoTime;
   private volatile @Nullable LeaderTerm leaderTerm;
@@ -43,7 +43,7 @@ public final class Coordinator {
       SessionLeases leases,
       LostMountTracker lost,
       ServerReports reports,
-      BalanceProgress balance) {}
+      BalanceStepTracker balance) {}
 
   public Coordinator(WallClock clock) {
     this(clock, System::nanoTime);
@@ -60,7 +60,7 @@ public final class Coordinator {
   }
 
   /** Attaches the local replica of the coordinator group. */
-  public void attachReplica(RaftGroup<CoordinatorOutcome> group) {
+  public void attachReplica(RaftGroupReplica<CoordinatorOutcome> group) {
     raft = group;
     group.listen(
         new LeadershipListener() {
@@ -81,7 +81,7 @@ public final class Coordinator {
                     leases,
                     new LostMountTracker(System::nanoTime, fileSystems),
                     new ServerReports(nanoTime),
-                    new BalanceProgress(nanoTime));
+                    new BalanceStepTracker(nanoTime));
           }
 
           @Override
@@ -96,7 +96,7 @@ public final class Coordinator {
   }
 
   /** Returns the local replica. The caller must have checked that this server is the leader. */
-  RaftGroup<CoordinatorOutcome> raft() {
+  RaftGroupReplica<CoordinatorOutcome> raft() {
     return Objects.requireNonNull(raft, "this server has no replica of the coordinator");
   }
 
@@ -140,7 +140,7 @@ public final class Coordinator {
   CompletableFuture<CoordinateReply> change(
       LeaderTerm current,
       CoordinatorChange.Builder change,
-      Function<CoordinatorOutcome, StatusException> otherwise) {
+      Function<CoordinatorOutcome, ErrorCodeException> otherwise) {
     return propose(
         current,
         change,

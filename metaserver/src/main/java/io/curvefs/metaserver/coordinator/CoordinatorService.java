@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
@@ -42,13 +42,13 @@ public final class CoordinatorService {
   private static final int TRASH_SECONDS_MAX = 3653 * 24 * 3600;
 
   private final Coordinator coordinator;
-  private final FileSystemJobs jobs;
+  private final CoordinatorJobRunner jobs;
   private final SessionExpiryJob sessions;
-  private final BalanceJobs balance;
+  private final BalanceStepExecutor balance;
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
-  private final MembershipRequestHandler membership;
+  private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
   private final BalanceLimitsHandler limits;
   private final TokenService tokens;
@@ -60,9 +60,9 @@ public final class CoordinatorService {
    */
   public CoordinatorService(
       Coordinator coordinator,
-      FileSystemJobs jobs,
+      CoordinatorJobRunner jobs,
       SessionExpiryJob sessions,
-      BalanceJobs balance,
+      BalanceStepExecutor balance,
       ReplicaMover moves,
       ServerDrainer leaving,
       Supplier<@Nullable ClusterKey> key) {
@@ -74,7 +74,7 @@ public final class CoordinatorService {
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
-    this.membership = new MembershipRequestHandler(coordinator);
+    this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
     this.limits = new BalanceLimitsHandler(coordinator);
   }
@@ -86,14 +86,14 @@ public final class CoordinatorService {
       return leaderTerm == null
           ? CompletableFuture.failedFuture(new NotLeaderException(null))
           : handle(leaderTerm, request);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
   private CompletableFuture<CoordinateReply> handle(
-      Coordinator.LeaderTerm leaderTerm, CoordinateRequest request) throws StatusException {
-    TokenPermissions.require(request, coordinator.tables());
+      Coordinator.LeaderTerm leaderTerm, CoordinateRequest request) throws ErrorCodeException {
+    CoordinatorAccessPolicy.require(request, coordinator.tables());
     Asker caller = request.getAsker();
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
@@ -140,7 +140,7 @@ public final class CoordinatorService {
   }
 
   private CoordinateReply routing(CoordinatorTables tables, GetRouting get, Asker caller)
-      throws StatusException {
+      throws ErrorCodeException {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
@@ -155,7 +155,7 @@ public final class CoordinatorService {
 
   /** Returns the named file system or, without a name, all that the caller's token covers. */
   private static List<FileSystem> selectFileSystems(
-      CoordinatorTables tables, ListFsRequest list, Asker caller) throws StatusException {
+      CoordinatorTables tables, ListFsRequest list, Asker caller) throws ErrorCodeException {
     return list.getName().isEmpty()
         ? tables.fileSystems().stream()
             .filter(one -> GrantChecks.covers(caller.getGrant(), one.getId()))
@@ -165,7 +165,7 @@ public final class CoordinatorService {
 
   private static CoordinateReply clients(
       Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
-      throws StatusException {
+      throws ErrorCodeException {
     CoordinateReply.Builder reply = lease(tables);
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       for (Session session : tables.sessionsOf(fileSystem.getId())) {
@@ -181,7 +181,7 @@ public final class CoordinatorService {
   }
 
   private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list, Asker caller)
-      throws StatusException {
+      throws ErrorCodeException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       reply.addFileSystems(
@@ -193,9 +193,9 @@ public final class CoordinatorService {
   }
 
   /** Validates a trash retention period, which may be at most ten years. */
-  static void validateTrashSeconds(int seconds) throws StatusException {
+  static void validateTrashSeconds(int seconds) throws ErrorCodeException {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST,
           "the trash retention period must be 0 to "
               + TRASH_SECONDS_MAX
@@ -205,7 +205,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> setTrash(
-      Coordinator.LeaderTerm leaderTerm, SetTrashRequest request) throws StatusException {
+      Coordinator.LeaderTerm leaderTerm, SetTrashRequest request) throws ErrorCodeException {
     validateTrashSeconds(request.getSeconds());
     String name = request.getFileSystem();
     SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
@@ -236,18 +236,18 @@ public final class CoordinatorService {
       CoordinatorTables tables,
       OpenSessionRequest request,
       Asker caller)
-      throws StatusException {
+      throws ErrorCodeException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
     String expectedUuid = request.getUuid(); // older clients send no UUID
     if (!expectedUuid.isEmpty() && !expectedUuid.equals(fileSystem.getUuid())) {
       throw tables.noSuchFileSystem(name);
     }
-    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
     if (parked != null
         // a file system being loaded may have a session: the loader's
-        && parked.reason() == DetachedBucketName.Reason.RELEASED) {
-      throw new StatusException(ErrorCode.WRONG_STATE, parked.explain(name));
+        && parked.reason() == UnownedBucketMarker.Reason.RELEASED) {
+      throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(name));
     }
     OpenSession.Builder open =
         OpenSession.newBuilder()
@@ -268,7 +268,7 @@ public final class CoordinatorService {
             }
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
             default ->
-                throw new StatusException(
+                throw new ErrorCodeException(
                     ErrorCode.WRONG_STATE,
                     "file system '" + name + "' is being created or deleted: try again later");
           }
@@ -287,14 +287,14 @@ public final class CoordinatorService {
       CoordinatorTables tables,
       HeartbeatRequest heartbeat,
       Asker caller)
-      throws StatusException, NotLeaderException {
+      throws ErrorCodeException, NotLeaderException {
     boolean live = tables.isLive(heartbeat.getSession());
     // another leader may have opened the session
     if (!leaderTerm.equals(coordinator.leaderTerm())) {
       throw new NotLeaderException(null);
     }
     if (!live || !leaderTerm.leases().renew(new SessionId(heartbeat.getSession()))) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.SESSION_EXPIRED, "session " + heartbeat.getSession() + " has expired");
     }
     leaderTerm
@@ -325,15 +325,15 @@ public final class CoordinatorService {
 
   private CompletableFuture<CoordinateReply> handleServerHeartbeat(
       Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
-      throws StatusException {
+      throws ErrorCodeException {
     String theirs = heartbeat.getClusterUuid();
     String ours = tables.cluster().getUuid();
     if (!theirs.isEmpty() && !theirs.equals(ours)) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.OTHER_CLUSTER,
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
-    MembershipRequestHandler.requireMember(tables, heartbeat.getServer());
+    ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
     leaderTerm.reports().add(heartbeat);
     CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
     if (tables.servers().contains(heartbeat.getServer())) {
@@ -341,7 +341,7 @@ public final class CoordinatorService {
     }
     return coordinator.propose(
         leaderTerm,
-        MembershipRequestHandler.register(heartbeat.getServer()),
+        ServerJoinLeaveHandler.register(heartbeat.getServer()),
         outcome -> heartbeatResponse(leaderTerm, coordinator.tables()));
   }
 

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.CacheCluster;
@@ -155,7 +155,7 @@ final class CoordinatorTables {
         .orElse(null);
   }
 
-  FileSystem requireFileSystem(String name) throws StatusException {
+  FileSystem requireFileSystem(String name) throws ErrorCodeException {
     FileSystem fileSystem = fileSystem(name);
     if (fileSystem == null) {
       throw noSuchFileSystem(name);
@@ -163,13 +163,13 @@ final class CoordinatorTables {
     return fileSystem;
   }
 
-  StatusException noSuchFileSystem(String name) {
+  ErrorCodeException noSuchFileSystem(String name) {
     List<String> names = fileSystems().stream().map(FileSystem::getName).toList();
     String known =
         names.isEmpty()
             ? "none exists yet; create one with 'curvefs fs create'"
             : "existing file systems: " + String.join(", ", names);
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
   }
 

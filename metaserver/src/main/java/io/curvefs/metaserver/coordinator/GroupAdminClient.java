@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -15,8 +15,8 @@ public interface GroupAdminClient {
   /**
    * Sends a command to the group's leader.
    *
-   * @return a future that fails with a {@link io.curvefs.error.StatusException} stating why the
+   * @return a future that fails with a {@link io.curvefs.error.ErrorCodeException} stating why the
    *     command was not executed, or that its outcome is unknown
    */
-  CompletableFuture<SteerReply> send(GroupId group, SteerRequest request, Deadline deadline);
+  CompletableFuture<SteerReply> send(RaftGroupId group, SteerRequest request, Deadline deadline);
 }

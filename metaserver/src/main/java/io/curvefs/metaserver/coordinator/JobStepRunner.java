@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -45,7 +45,7 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
     try {
       work.run();
       return true;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       log.info("{}: the coordinator will retry later: {}", what, e.getMessage());
     } catch (IOException | RuntimeException e) {
       log.warn("{}: coordinator task failed and will be retried", what, e);
@@ -56,7 +56,7 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
   /** Sends a request to a group's leader without waiting. */
   CompletableFuture<ParticipateReply> send(
       int group, ParticipateRequest.Builder request, Deadline deadline) {
-    return groups.send(new GroupId(group), request.setTime(clock.now()).build(), deadline);
+    return groups.send(new RaftGroupId(group), request.setTime(clock.now()).build(), deadline);
   }
 
   /** Sends a request to a group's leader and waits for the response. */
@@ -82,7 +82,7 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
   /** Returns a user-facing description of the failure. */
   static String describeFailure(Throwable failure) {
     Throwable cause = RpcErrors.unwrap(failure);
-    return cause instanceof StatusException refused
+    return cause instanceof ErrorCodeException refused
         ? String.valueOf(refused.getMessage())
         : String.valueOf(cause);
   }
@@ -94,12 +94,12 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
       if (RpcErrors.unwrap(e) instanceof IOException refused) {
         throw refused;
       }
-      throw new StatusException(ErrorCode.BUSY, "a leader change is in progress");
+      throw new ErrorCodeException(ErrorCode.BUSY, "a leader change is in progress");
     } catch (TimeoutException e) {
-      throw new StatusException(ErrorCode.TIMED_OUT, "the request timed out");
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT, "the request timed out");
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
     }
   }
 }

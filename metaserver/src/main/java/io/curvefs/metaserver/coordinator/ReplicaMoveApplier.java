@@ -26,11 +26,11 @@ final class ReplicaMoveApplier {
     recordCoordinators(tables, rows);
     List<Integer> members = tables.membersOf(group);
     if (isRetry(begin, tables.move(group), members)) {
-      return CoordinatorReplica.done(group);
+      return CoordinatorStateMachine.done(group);
     }
     String problem = problem(begin, members, tables);
     if (problem != null) {
-      return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.CANNOT_MOVE, problem);
+      return CoordinatorStateMachine.outcome(CoordinatorOutcome.Kind.CANNOT_MOVE, problem);
     }
     rows.put(
         RowKeys.replicaMove(group),
@@ -38,11 +38,11 @@ final class ReplicaMoveApplier {
             .setGroup(group)
             .setAdd(begin.getAdd())
             .setRemove(begin.getRemove())
-            .setEpoch(CoordinatorReplica.nextEpoch(tables, rows))
+            .setEpoch(CoordinatorStateMachine.nextEpoch(tables, rows))
             .setState(ReplicaMove.State.RUNNING)
             .setBegun(time)
             .setReason(begin.getReason()));
-    return CoordinatorReplica.done(group);
+    return CoordinatorStateMachine.done(group);
   }
 
   private static boolean isRetry(
@@ -112,7 +112,7 @@ final class ReplicaMoveApplier {
     if (move == null
         || move.getEpoch() != end.getEpoch()
         || move.getState() != ReplicaMove.State.RUNNING) {
-      return CoordinatorReplica.done(group);
+      return CoordinatorStateMachine.done(group);
     }
     boolean isDone = end.getProblem().isEmpty();
     if (isDone) {
@@ -134,8 +134,8 @@ final class ReplicaMoveApplier {
             .setState(isDone ? ReplicaMove.State.DONE : ReplicaMove.State.UNDONE)
             .setEnded(time)
             .setProblem(end.getProblem()));
-    CoordinatorReplica.nextEpoch(tables, rows);
-    return CoordinatorReplica.done(group);
+    CoordinatorStateMachine.nextEpoch(tables, rows);
+    return CoordinatorStateMachine.done(group);
   }
 
   /**

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
@@ -134,8 +134,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
         BeginMove.newBuilder().setGroup(group).setRemove(from).setAdd(to).setReason(reason);
     return coordinator.read(
         tables -> {
-          MembershipRequestHandler.requireAll(
-              tables, ServerFeatures.MOVES, "replicas can be moved");
+          ServerJoinLeaveHandler.requireAll(tables, ServerFeatures.MOVES, "replicas can be moved");
           return coordinator.propose(
               reign,
               CoordinatorChange.newBuilder().setBeginMove(begin),
@@ -143,9 +142,9 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
         });
   }
 
-  private ReplicaMove begun(int group, CoordinatorOutcome outcome) throws StatusException {
+  private ReplicaMove begun(int group, CoordinatorOutcome outcome) throws ErrorCodeException {
     if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
-      throw new StatusException(ErrorCode.WRONG_STATE, outcome.getDetail());
+      throw new ErrorCodeException(ErrorCode.WRONG_STATE, outcome.getDetail());
     }
     ReplicaMove move = Objects.requireNonNull(coordinator.tables().move(group));
     log.info("{} has started", text(move));
@@ -183,21 +182,21 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
             end.complete(move == null ? ReplicaMove.getDefaultInstance() : move);
           } else {
             end.completeExceptionally(
-                new StatusException(ErrorCode.WRONG_STATE, move.getProblem()));
+                new ErrorCodeException(ErrorCode.WRONG_STATE, move.getProblem()));
           }
         });
   }
 
   private void failWaiters() {
-    StatusException busy =
-        new StatusException(ErrorCode.BUSY, "the coordinator's next leader continues the move");
+    ErrorCodeException busy =
+        new ErrorCodeException(ErrorCode.BUSY, "the coordinator's next leader continues the move");
     waiting.values().forEach(end -> end.completeExceptionally(busy));
     waiting.clear();
   }
 
   /** Converts a move to the equivalent step of the balancing policy. */
   static RebalanceStep step(ReplicaMove move) {
-    GroupId group = new GroupId(move.getGroup());
+    RaftGroupId group = new RaftGroupId(move.getGroup());
     if (move.getRemove() == 0) {
       return new AddReplica(group, new ServerId(move.getAdd()), move.getReason());
     }
@@ -259,7 +258,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     }
     progress.response =
         groupAdmin.send(
-            new GroupId(move.getGroup()),
+            new RaftGroupId(move.getGroup()),
             SteerRequest.newBuilder().setGroup(move.getGroup()).setChangeMembers(change).build(),
             Deadline.in(RESPONSE_TIMEOUT));
     progress.response.thenRun(this::wake);
@@ -278,7 +277,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       reply =
           JobStepRunner.await(
               Objects.requireNonNull(progress.response), Deadline.in(RESPONSE_TIMEOUT));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BUSY) { // the membership change is in progress
         progress.lastProgressAt = nanoTime.getAsLong();
         progress.problem = "";

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
@@ -33,13 +33,13 @@ public final class ServerDrainer {
   private static final Duration REMOVE_TIMEOUT = Duration.ofSeconds(20);
 
   private final Coordinator coordinator;
-  private final MembershipRequestHandler membership;
+  private final ServerJoinLeaveHandler membership;
   private final ReplicaMover moves;
 
   public ServerDrainer(Coordinator coordinator, ReplicaMover moves) {
     this.moves = moves;
     this.coordinator = coordinator;
-    this.membership = new MembershipRequestHandler(coordinator);
+    this.membership = new ServerJoinLeaveHandler(coordinator);
   }
 
   /**
@@ -51,7 +51,7 @@ public final class ServerDrainer {
             .filter(ClusterPlacementState.ServerView::leaving)
             .map(ClusterPlacementState.ServerView::id)
             .collect(Collectors.toSet());
-    Set<GroupId> frozenGroups = new HashSet<>(picture.frozenGroups());
+    Set<RaftGroupId> frozenGroups = new HashSet<>(picture.frozenGroups());
     picture.groups().stream()
         .filter(group -> group.members().stream().noneMatch(leaving::contains))
         .forEach(group -> frozenGroups.add(group.id()));
@@ -83,7 +83,7 @@ public final class ServerDrainer {
       Coordinator.LeaderTerm leaderTerm, EmptyServerRequest request) {
     return coordinator.read(
         tables -> {
-          if (!BalanceJobs.hasAllReports(leaderTerm, tables)) {
+          if (!BalanceStepExecutor.hasAllReports(leaderTerm, tables)) {
             return RpcErrors.failedWith(
                 ErrorCode.BUSY, "the coordinator's leader has just changed: try again");
           }
@@ -122,7 +122,7 @@ public final class ServerDrainer {
   private CompletableFuture<CoordinateReply> begin(
       Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     String older =
-        MembershipRequestHandler.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
+        ServerJoinLeaveHandler.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
     if (!older.isEmpty()) {
       return RpcErrors.failedWith(
           ErrorCode.WRONG_STATE,
@@ -131,7 +131,7 @@ public final class ServerDrainer {
               .formatted(older, BalanceLimitsHandler.policy(tables).lostAfter().toMinutes()));
     }
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
-    BalanceThresholds limits = BalanceJobs.limits(tables);
+    BalanceThresholds limits = BalanceStepExecutor.limits(tables);
     String problem = placementProblem(picture, limits, id);
     return problem.isEmpty()
         ? setLeaving(leaderTerm, id, true)
@@ -142,12 +142,12 @@ public final class ServerDrainer {
   /** Returns why the server's replicas cannot be moved, or an empty string if they can. */
   private static String placementProblem(
       ClusterPlacementState picture, BalanceThresholds limits, int id) {
-    List<GroupId> groups = Balancer.groupsWithoutReplacement(picture, limits, new ServerId(id));
+    List<RaftGroupId> groups = Balancer.groupsWithoutReplacement(picture, limits, new ServerId(id));
     return groups.isEmpty()
         ? ""
         : "no other metaserver can take the replicas of metaserver %s (groups %s)"
             .formatted(
-                id, groups.stream().map(GroupId::toString).collect(Collectors.joining(", ")));
+                id, groups.stream().map(RaftGroupId::toString).collect(Collectors.joining(", ")));
   }
 
   private CompletableFuture<CoordinateReply> setLeaving(
@@ -177,7 +177,7 @@ public final class ServerDrainer {
   /** What the drain of a server is waiting for; empty if nothing blocks it. */
   private String obstacle(Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
-    BalanceThresholds limits = BalanceJobs.limits(tables);
+    BalanceThresholds limits = BalanceStepExecutor.limits(tables);
     List<ClusterPlacementState.GroupView> groups =
         picture.groups().stream()
             .filter(group -> group.members().contains(new ServerId(id)))

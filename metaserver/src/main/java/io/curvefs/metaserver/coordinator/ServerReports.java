@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.balance.RebalanceStep;
@@ -200,7 +200,7 @@ final class ServerReports {
     GroupLoad load = loads.getOrDefault(group, GroupLoad.getDefaultInstance());
     MovingAverageRate average = operations.get(group);
     return new ClusterPlacementState.GroupView(
-        new GroupId(group),
+        new RaftGroupId(group),
         members.stream().map(ServerId::new).toList(),
         leader == null ? null : new ServerId(leader),
         behind,

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
@@ -120,7 +120,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     for (Map.Entry<Integer, CompletableFuture<ParticipateReply>> answer : responses.entrySet()) {
       try {
         JobStepRunner.await(answer.getValue(), deadline);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         log.info(
             "cannot notify group {} of expired sessions, will retry: {}",
             answer.getKey(),

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CoordinateReply;
@@ -52,10 +52,10 @@ final class TokenService {
     return known == null || !caller.hasGrant() ? ByteString.EMPTY : known.cacheKey(fileSystem);
   }
 
-  private ClusterKey requireKey() throws StatusException {
+  private ClusterKey requireKey() throws ErrorCodeException {
     ClusterKey known = key.get();
     if (known == null) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,
           "authentication is disabled on this cluster, so it has no tokens: enable it with"
               + " 'curvefs cluster enable-auth'");
@@ -64,10 +64,10 @@ final class TokenService {
   }
 
   CompletableFuture<CoordinateReply> create(Coordinator.LeaderTerm reign, IssuedToken wanted)
-      throws StatusException {
+      throws ErrorCodeException {
     ClusterKey signer = requireKey();
     if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EINVAL,
           "a token needs an ID, and its note can have at most " + NOTE_CHARS_MAX + " characters");
     }
@@ -107,7 +107,7 @@ final class TokenService {
         reign, signer, IssuedToken.newBuilder().setGrant(heartbeat.getOwnToken()).setNote(note));
   }
 
-  CompletableFuture<CoordinateReply> list() throws StatusException {
+  CompletableFuture<CoordinateReply> list() throws ErrorCodeException {
     requireKey();
     return coordinator.query(
         tables -> CoordinateReply.newBuilder().addAllTokens(tables.tokens()).build());
@@ -118,7 +118,7 @@ final class TokenService {
    * the cluster was restored.
    */
   CompletableFuture<CoordinateReply> revoke(Coordinator.LeaderTerm reign, long id)
-      throws StatusException {
+      throws ErrorCodeException {
     ClusterKey signer = requireKey();
     return coordinator.read(
         tables -> {
@@ -138,7 +138,7 @@ final class TokenService {
                   .findFirst()
                   .orElseThrow(
                       () ->
-                          new StatusException(
+                          new ErrorCodeException(
                               ErrorCode.ENOENT,
                               "no token "
                                   + AccessToken.idText(id)

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.done;
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.nextEpoch;
-import static io.curvefs.metaserver.coordinator.CoordinatorReplica.outcome;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.done;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.nextEpoch;
+import static io.curvefs.metaserver.coordinator.CoordinatorStateMachine.outcome;
 
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -76,7 +76,7 @@ final class VolumeEntryApplier {
         markGrown(fileSystem, volume, rows);
       }
     }
-    CoordinatorReplica.put(rows, fileSystem.toBuilder().setVolumeStorage(after));
+    CoordinatorStateMachine.put(rows, fileSystem.toBuilder().setVolumeStorage(after));
     nextEpoch(tables, rows);
     return done(fileSystem.getId());
   }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -36,9 +36,9 @@ record VolumeRequestHandler(Coordinator coordinator) {
   static final int LISTED_MAX = 1 << 16;
 
   /** Throws if {@link VolumeRules} reported a problem. */
-  static void require(@Nullable String problem) throws StatusException {
+  static void require(@Nullable String problem) throws ErrorCodeException {
     if (problem != null) {
-      throw new StatusException(ErrorCode.BAD_VOLUME, problem);
+      throw new ErrorCodeException(ErrorCode.BAD_VOLUME, problem);
     }
   }
 
@@ -127,7 +127,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
   }
 
   private CoordinateReply list(CoordinatorTables tables, ListBlockGroupsRequest list)
-      throws StatusException {
+      throws ErrorCodeException {
     FileSystem fileSystem = tables.fileSystem(list.getFileSystem());
     if (fileSystem == null) {
       throw noSuch(list.getFileSystem());
@@ -172,20 +172,20 @@ record VolumeRequestHandler(Coordinator coordinator) {
     return reply.build();
   }
 
-  private static StatusException noSuch(int fileSystem) {
-    return new StatusException(
+  private static ErrorCodeException noSuch(int fileSystem) {
+    return new ErrorCodeException(
         ErrorCode.NO_SUCH_FILE_SYSTEM, "no file system " + fileSystem + ": it has been deleted");
   }
 
-  private StatusException toError(int id, CoordinatorOutcome outcome) {
+  private ErrorCodeException toError(int id, CoordinatorOutcome outcome) {
     if (outcome.getKind() == CoordinatorOutcome.Kind.BAD_VOLUMES) {
-      return new StatusException(ErrorCode.BAD_VOLUME, outcome.getDetail());
+      return new ErrorCodeException(ErrorCode.BAD_VOLUME, outcome.getDetail());
     }
     FileSystem fileSystem = coordinator.tables().fileSystem(id);
     if (fileSystem == null || outcome.getKind() == CoordinatorOutcome.Kind.NOT_FOUND) {
       return noSuch(id);
     }
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.WRONG_STATE,
         "file system '"
             + fileSystem.getName()

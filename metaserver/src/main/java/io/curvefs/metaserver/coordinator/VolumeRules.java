@@ -174,7 +174,7 @@ final class VolumeRules {
       if (volume.getUuid().isEmpty()) {
         return "volume " + uri + " has no UUID: format it first";
       }
-      if (!FileSystemJobs.NAME.matcher(volume.getPoolSet()).matches()) {
+      if (!CoordinatorJobRunner.NAME.matcher(volume.getPoolSet()).matches()) {
         return "'"
             + volume.getPoolSet()
             + "' is not a valid pool set name: use 1 to 63 lower-case letters, digits and"

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.gc;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
@@ -44,8 +44,9 @@ final class BlockingProposer {
    * applications use the server, whose changes wait for each entry to be applied, the entries are
    * small and each is followed by a pause as long as it took.
    */
-  static void proposeYielding(DataGroup group, LeaderState leadership, int items, EntryPart part)
-      throws StatusException {
+  static void proposeYielding(
+      MetadataRaftGroup group, LeaderState leadership, int items, EntryPart part)
+      throws ErrorCodeException {
     for (int from = 0; from < items; ) {
       boolean yields = items > ROWS_UNDER_LOAD && group.foreground().isPresent();
       int to = yields ? Math.min(items, from + ROWS_UNDER_LOAD) : items;
@@ -66,34 +67,36 @@ final class BlockingProposer {
     return list.subList(Math.max(0, Math.min(from, end)), end);
   }
 
-  static Outcome propose(DataGroup group, LeaderState leadership, LogEntry.Builder entry)
-      throws StatusException {
+  static Outcome propose(MetadataRaftGroup group, LeaderState leadership, LogEntry.Builder entry)
+      throws ErrorCodeException {
     return await(group.id(), group.proposeNow(leadership, entry));
   }
 
   /** Sends requests to the leaders of several groups in parallel and waits for their responses. */
-  static Map<GroupId, ParticipateReply> callAll(
-      GroupLeaderClient groups, Map<GroupId, ParticipateRequest> requests) throws StatusException {
-    Map<GroupId, CompletableFuture<ParticipateReply>> asked = new HashMap<>();
+  static Map<RaftGroupId, ParticipateReply> callAll(
+      GroupLeaderClient groups, Map<RaftGroupId, ParticipateRequest> requests)
+      throws ErrorCodeException {
+    Map<RaftGroupId, CompletableFuture<ParticipateReply>> asked = new HashMap<>();
     requests.forEach(
         (group, request) ->
             asked.put(group, groups.send(group, request, Deadline.in(REMOTE_TIMEOUT))));
-    Map<GroupId, ParticipateReply> answers = new HashMap<>();
-    for (Map.Entry<GroupId, CompletableFuture<ParticipateReply>> each : asked.entrySet()) {
+    Map<RaftGroupId, ParticipateReply> answers = new HashMap<>();
+    for (Map.Entry<RaftGroupId, CompletableFuture<ParticipateReply>> each : asked.entrySet()) {
       answers.put(each.getKey(), await(each.getKey(), each.getValue()));
     }
     return answers;
   }
 
-  private static <T> T await(GroupId group, CompletableFuture<T> answer) throws StatusException {
+  private static <T> T await(RaftGroupId group, CompletableFuture<T> answer)
+      throws ErrorCodeException {
     try {
       return answer.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BUSY, "group " + group + " does not respond: " + e.getMessage());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
     }
   }
 }

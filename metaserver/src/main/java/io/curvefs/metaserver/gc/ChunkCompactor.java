@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.gc;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.Chunk;
@@ -19,8 +19,8 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.ReserveSlice;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.WallClock;
-import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.List;
 import org.slf4j.Logger;
@@ -59,7 +59,7 @@ final class ChunkCompactor {
   }
 
   void compact(
-      DataGroup group,
+      MetadataRaftGroup group,
       LeaderState leadership,
       FileSystem fileSystem,
       LeaderState.TouchedChunk touched)
@@ -70,14 +70,15 @@ final class ChunkCompactor {
     if (chunk == null) {
       return;
     }
-    List<Extent> visible = ExtentOverlay.of(chunk.getExtentsList()).flattened();
+    List<Extent> visible = VisibleExtents.of(chunk.getExtentsList()).flattened();
     Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk);
     boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
     long bytes = visible.stream().mapToLong(Extent::getLength).sum();
     boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
     if (many && isWorthCopying && 2 * contiguousRanges(visible) <= chunk.getExtentsCount()) {
       rewrite(work, visible);
-    } else if (!BlockSet.of(visible).equals(BlockSet.of(chunk.getExtentsList()))) {
+    } else if (!ReferencedObjectSet.of(visible)
+        .equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
       work.replace(visible, NO_RESERVATION);
     }
   }
@@ -133,7 +134,7 @@ final class ChunkCompactor {
 
   /** One compaction attempt, with the chunk as it was read. */
   private record Compaction(
-      DataGroup group,
+      MetadataRaftGroup group,
       LeaderState leadership,
       FileSystem fileSystem,
       LeaderState.TouchedChunk touched,
@@ -160,7 +161,7 @@ final class ChunkCompactor {
      * Returns the slice to which all extents belong. Together they reference each of its blocks.
      */
     private static Slice wholeSlice(List<Extent> placed) {
-      return BlockSet.of(placed).toSlices().get(0);
+      return ReferencedObjectSet.of(placed).toSlices().get(0);
     }
 
     /**
@@ -206,7 +207,7 @@ final class ChunkCompactor {
      */
     void requireLeadership() throws IOException {
       if (group.leadership() != leadership) {
-        throw new StatusException(ErrorCode.BUSY, "group " + group.id() + " has another leader");
+        throw new ErrorCodeException(ErrorCode.BUSY, "group " + group.id() + " has another leader");
       }
     }
   }

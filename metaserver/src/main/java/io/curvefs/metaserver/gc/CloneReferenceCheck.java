@@ -1,15 +1,15 @@
 package io.curvefs.metaserver.gc;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.AskShared;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,20 +33,21 @@ final class CloneReferenceCheck {
   /**
    * Returns the subset of the objects that is still referenced.
    *
-   * @throws StatusException BUSY if that cannot be determined right now
+   * @throws ErrorCodeException BUSY if that cannot be determined right now
    */
-  BlockSet findReferenced(FileSystem fileSystem, BlockSet objects) throws StatusException {
-    BlockSet used = new BlockSet();
+  ReferencedObjectSet findReferenced(FileSystem fileSystem, ReferencedObjectSet objects)
+      throws ErrorCodeException {
+    ReferencedObjectSet used = new ReferencedObjectSet();
     List<Slice> slices = objects.toSlices();
     for (int at = 0; at < slices.size(); at += SLICES_PER_REQUEST) {
-      Map<GroupId, ParticipateReply> first =
+      Map<RaftGroupId, ParticipateReply> first =
           queryGroups(
               fileSystem, slices.subList(at, Math.min(slices.size(), at + SLICES_PER_REQUEST)));
-      Map<GroupId, ParticipateReply> second = queryGroups(fileSystem, List.of());
-      for (Map.Entry<GroupId, ParticipateReply> answer : first.entrySet()) {
+      Map<RaftGroupId, ParticipateReply> second = queryGroups(fileSystem, List.of());
+      for (Map.Entry<RaftGroupId, ParticipateReply> answer : first.entrySet()) {
         ParticipateReply again = Objects.requireNonNull(second.get(answer.getKey()));
         if (again.getLastSharing() != answer.getValue().getLastSharing()) {
-          throw new StatusException(ErrorCode.BUSY, "files are being cloned");
+          throw new ErrorCodeException(ErrorCode.BUSY, "files are being cloned");
         }
         answer.getValue().getUsedList().forEach(used::add);
       }
@@ -54,15 +55,15 @@ final class CloneReferenceCheck {
     return used;
   }
 
-  private Map<GroupId, ParticipateReply> queryGroups(FileSystem fileSystem, List<Slice> slices)
-      throws StatusException {
+  private Map<RaftGroupId, ParticipateReply> queryGroups(FileSystem fileSystem, List<Slice> slices)
+      throws ErrorCodeException {
     ParticipateRequest request =
         ParticipateRequest.newBuilder()
             .setAskShared(
                 AskShared.newBuilder().setFileSystem(fileSystem.getId()).addAllSlices(slices))
             .build();
-    Map<GroupId, ParticipateRequest> all = new HashMap<>();
-    fileSystem.getPartitionGroupsList().forEach(group -> all.put(new GroupId(group), request));
+    Map<RaftGroupId, ParticipateRequest> all = new HashMap<>();
+    fileSystem.getPartitionGroupsList().forEach(group -> all.put(new RaftGroupId(group), request));
     return BlockingProposer.callAll(groups, all);
   }
 }

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -16,7 +16,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ForgetGarbage;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -53,7 +53,11 @@ final class GarbageCollector {
    * @param last whether this step finishes the garbage row
    */
   private record GarbageBatch(
-      Row row, BlockSet objects, boolean areShared, ForgetGarbage rowsToDelete, boolean last) {}
+      Row row,
+      ReferencedObjectSet objects,
+      boolean areShared,
+      ForgetGarbage rowsToDelete,
+      boolean last) {}
 
   /**
    * Deletes a batch of garbage of one file system in one group.
@@ -62,7 +66,7 @@ final class GarbageCollector {
    * @throws ObjectStoreException also if the store rejects some deletions; the next call then
    *     resumes after them
    */
-  boolean collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+  boolean collect(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
     QueueScanner.QueuePage page =
         queues.next(
@@ -130,15 +134,15 @@ final class GarbageCollector {
    * @return false if the references cannot be determined right now
    */
   private boolean excludeReferenced(FileSystem fileSystem, List<GarbageBatch> steps) {
-    BlockSet possiblyShared = new BlockSet();
+    ReferencedObjectSet possiblyShared = new ReferencedObjectSet();
     steps.stream()
         .filter(GarbageBatch::areShared)
         .forEach(step -> possiblyShared.addAll(step.objects));
     try {
-      BlockSet used = shared.findReferenced(fileSystem, possiblyShared);
+      ReferencedObjectSet used = shared.findReferenced(fileSystem, possiblyShared);
       steps.forEach(step -> step.objects.removeAll(used));
       return true;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return false;
     }
   }
@@ -200,11 +204,11 @@ final class GarbageCollector {
   }
 
   /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
-  private static GarbageBatch step(DataGroup group, Row row) {
+  private static GarbageBatch step(MetadataRaftGroup group, Row row) {
     Garbage left = RowView.parse(row.value(), Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
-    BlockSet objects = new BlockSet();
+    ReferencedObjectSet objects = new ReferencedObjectSet();
     left.getSlicesList().forEach(objects::add);
     boolean areShared = left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
@@ -227,7 +231,7 @@ final class GarbageCollector {
     return new GarbageBatch(row, objects, areShared, forget.build(), last);
   }
 
-  private static List<String> keys(FileSystem fileSystem, BlockSet blocks) {
+  private static List<String> keys(FileSystem fileSystem, ReferencedObjectSet blocks) {
     List<String> keys = new ArrayList<>();
     blocks.forEach(
         (slice, block, length) ->

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
@@ -64,7 +64,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   /** Maximum number of consecutive steps of one task in one group before the next is served. */
   private static final int STEPS_MAX = 50;
 
-  private final Supplier<Collection<DataGroup>> groups;
+  private final Supplier<Collection<MetadataRaftGroup>> groups;
   private final Supplier<Map<Integer, FileSystem>> fileSystems;
   private final IntPredicate isInUse;
   private final TransactionFinisher transactions;
@@ -73,7 +73,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final GarbageCollector garbage;
   private final ChunkCompactor compactor;
   private final QuotaRecounter recounts;
-  private final DeletedFileReclaimer deletedFileReclaimer = new DeletedFileReclaimer();
+  private final DeletedFileBlockReclaimer deletedFileReclaimer = new DeletedFileBlockReclaimer();
   private final QuarantineReleaser quarantineReleaser;
   private final BlockGroupReconciler blockGroups;
   private final SpaceBorrower loans;
@@ -100,7 +100,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
    *     transactions; shut down by {@link #close}
    */
   public MaintenanceScheduler(
-      Supplier<Collection<DataGroup>> groups,
+      Supplier<Collection<MetadataRaftGroup>> groups,
       Supplier<Map<Integer, FileSystem>> fileSystems,
       IntPredicate isInUse,
       TransactionFinisher transactions,
@@ -141,7 +141,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private void every(int millis, GroupTask work) {
     threads.scheduleWithFixedDelay(
         () -> {
-          for (DataGroup group : groups.get()) {
+          for (MetadataRaftGroup group : groups.get()) {
             LeaderState leadership = group.leadership();
             if (leadership != null) {
               attempt(group, () -> work.run(group, leadership));
@@ -153,7 +153,8 @@ public final class MaintenanceScheduler implements AutoCloseable {
         TimeUnit.MILLISECONDS);
   }
 
-  private void maintainNamespace(DataGroup group, LeaderState leadership) throws IOException {
+  private void maintainNamespace(MetadataRaftGroup group, LeaderState leadership)
+      throws IOException {
     for (FileSystem fileSystem : fileSystems.get().values()) {
       attempt(group, () -> repeat(() -> trash.expire(group, leadership, fileSystem)));
       attempt(group, () -> trash.purgeForSpace(group, leadership, fileSystem));
@@ -164,13 +165,13 @@ public final class MaintenanceScheduler implements AutoCloseable {
     repeat(() -> orphans.reclaim(group, leadership));
   }
 
-  private void recount(DataGroup group, LeaderState leadership) {
+  private void recount(MetadataRaftGroup group, LeaderState leadership) {
     for (FileSystem fileSystem : fileSystems.get().values()) {
       attempt(group, () -> repeat(() -> recounts.step(group, leadership, fileSystem)));
     }
   }
 
-  private void maintainObjects(DataGroup group, LeaderState leadership) {
+  private void maintainObjects(MetadataRaftGroup group, LeaderState leadership) {
     Map<Integer, FileSystem> known = fileSystems.get();
     for (FileSystem fileSystem : known.values()) {
       Long backoffUntil =
@@ -193,7 +194,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     }
   }
 
-  private void collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+  private void collect(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
     long begun = nanoTime.getAsLong();
     try {
@@ -207,7 +208,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     }
   }
 
-  private void maintainVolumes(DataGroup group, LeaderState leadership) {
+  private void maintainVolumes(MetadataRaftGroup group, LeaderState leadership) {
     quarantineReleaser.sampleAppliedIndex(group, leadership);
     for (FileSystem fileSystem : fileSystems.get().values()) {
       if (fileSystem.hasVolumeStorage()) {
@@ -225,7 +226,8 @@ public final class MaintenanceScheduler implements AutoCloseable {
   }
 
   /** Reconciles block groups and loans soon after a term begins, and periodically afterwards. */
-  private void maintainBlockGroups(DataGroup group, LeaderState leadership, int fileSystem) {
+  private void maintainBlockGroups(
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     GroupFileSystemKey key = new GroupFileSystemKey(group.id(), fileSystem);
     GroupFileSystemKey.ReconciliationRun last = blockGroupRounds.get(key);
     long now = nanoTime.getAsLong();
@@ -240,7 +242,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     logFailure(group, loans.returnBorrowed(group, leadership, fileSystem));
   }
 
-  private static void logFailure(DataGroup group, CompletableFuture<?> work) {
+  private static void logFailure(MetadataRaftGroup group, CompletableFuture<?> work) {
     work.whenComplete(
         (done, failure) -> {
           if (failure != null) {
@@ -253,7 +255,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   }
 
   /** Identifies the periodic work for one file system in one group. */
-  private record GroupFileSystemKey(GroupId group, int fileSystem) {
+  private record GroupFileSystemKey(RaftGroupId group, int fileSystem) {
     private record ReconciliationRun(
         LeaderState leadership, long nanos, CompletableFuture<?> compared) {
       /**
@@ -269,7 +271,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
 
   @FunctionalInterface
   private interface GroupTask {
-    void run(DataGroup group, LeaderState leadership) throws IOException;
+    void run(MetadataRaftGroup group, LeaderState leadership) throws IOException;
   }
 
   @FunctionalInterface
@@ -277,10 +279,10 @@ public final class MaintenanceScheduler implements AutoCloseable {
     void run() throws IOException;
   }
 
-  private static void attempt(DataGroup group, MaintenanceTask work) {
+  private static void attempt(MetadataRaftGroup group, MaintenanceTask work) {
     try {
       work.run();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       log.debug("group {}: background work will resume later: {}", group.id(), e.getMessage());
     } catch (IOException | RuntimeException e) {
       log.warn(

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.LogEntry;
@@ -29,7 +29,7 @@ final class OrphanReclaimer {
    *
    * @return whether more orphans remain in this pass
    */
-  boolean reclaim(DataGroup group, LeaderState leadership) throws StatusException {
+  boolean reclaim(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
     leadership.opens().releaseRetained(System.nanoTime());
     QueueScanner.QueuePage page =
         queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
@@ -42,7 +42,7 @@ final class OrphanReclaimer {
     for (Row row : orphans) {
       int fileSystem = RowKeys.fileSystemOf(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOf(row.key()));
-      if (!leadership.opens().mayBeOpen(new OpenFileTable.FileKey(fileSystem, inode))) {
+      if (!leadership.opens().mayBeOpen(new SessionOpenInodeTracker.FileKey(fileSystem, inode))) {
         reclaimable.computeIfAbsent(fileSystem, f -> new ArrayList<>()).add(inode.value());
       }
     }

@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.FileSystem;
@@ -44,7 +44,7 @@ final class QuarantineReleaser {
   private static final int SAMPLES_MAX = 4096;
 
   private final LongSupplier nanoTime;
-  private final Map<GroupId, TermSamples> samplesByGroup = new HashMap<>();
+  private final Map<RaftGroupId, TermSamples> samplesByGroup = new HashMap<>();
 
   /** Records that entries up to an index had been applied by a given time. */
   private record AppliedIndexSample(long nanos, long index) {}
@@ -71,7 +71,7 @@ final class QuarantineReleaser {
   }
 
   /** Samples the group's applied index. Must be called in each round. */
-  void sampleAppliedIndex(DataGroup group, LeaderState leadership) {
+  void sampleAppliedIndex(MetadataRaftGroup group, LeaderState leadership) {
     TermSamples watch = samplesByGroup.get(group.id());
     if (watch == null || watch.leadership != leadership) {
       watch = new TermSamples(leadership);
@@ -109,8 +109,8 @@ final class QuarantineReleaser {
    *
    * @return whether more work may remain
    */
-  boolean release(DataGroup group, LeaderState leadership, FileSystem fileSystem)
-      throws StatusException {
+  boolean release(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws ErrorCodeException {
     TermSamples watch = samplesByGroup.get(group.id());
     if (watch == null || watch.leadership != leadership) {
       return false;
@@ -139,7 +139,7 @@ final class QuarantineReleaser {
         break;
       }
       ByteString key = ByteString.copyFrom(row.key());
-      BlockRange range = SpaceRows.blocksOf(row);
+      BlockRange range = VolumeSpaceRows.blocksOf(row);
       if (RowKeys.quarantineNumberOf(row.key()) <= expiredIndex
           && leadership.discards().mayRelease(fileSystem.getId(), key, range, quarantine)) {
         release.addKeys(key);

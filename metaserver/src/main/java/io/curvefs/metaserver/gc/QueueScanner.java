@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import java.lang.management.ManagementFactory;
@@ -29,7 +29,7 @@ final class QueueScanner {
   private final Map<QueueKey, byte[]> resumeAfter = new HashMap<>();
   private final Map<QueueKey, Long> nextPassAt = new HashMap<>();
 
-  private record QueueKey(GroupId group, ByteString prefix) {}
+  private record QueueKey(RaftGroupId group, ByteString prefix) {}
 
   QueueScanner() {
     this(System::nanoTime, ManagementFactory.getThreadMXBean()::getCurrentThreadCpuTime);
@@ -63,7 +63,7 @@ final class QueueScanner {
   }
 
   /** Returns the next page, which is empty if the next pass is not due yet. */
-  QueuePage next(GroupId group, RowView view, byte[] prefix, int limit) {
+  QueuePage next(RaftGroupId group, RowView view, byte[] prefix, int limit) {
     QueueKey queue = new QueueKey(group, ByteString.copyFrom(prefix));
     byte[] after = resumeAfter.remove(queue);
     if (after != null) {

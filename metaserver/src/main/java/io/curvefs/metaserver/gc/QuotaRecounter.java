@@ -2,11 +2,11 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
@@ -51,8 +51,8 @@ final class QuotaRecounter {
    *
    * @return whether more work may remain
    */
-  boolean step(DataGroup group, LeaderState leadership, FileSystem fileSystem)
-      throws StatusException {
+  boolean step(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws ErrorCodeException {
     List<RowView.Row> rows =
         group.rows().scan(RowKeys.recounts(fileSystem.getId()), null, DIRECTORIES_PER_STEP);
     NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
@@ -84,12 +84,12 @@ final class QuotaRecounter {
 
   /** Inodes whose quota trees must be updated, by group. */
   private final class TreeUpdateBatch {
-    private final DataGroup home;
+    private final MetadataRaftGroup home;
     private final FileSystem fileSystem;
-    private final Map<GroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
+    private final Map<RaftGroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
     private int count;
 
-    TreeUpdateBatch(DataGroup home, FileSystem fileSystem) {
+    TreeUpdateBatch(MetadataRaftGroup home, FileSystem fileSystem) {
       this.home = home;
       this.fileSystem = fileSystem;
     }
@@ -99,12 +99,12 @@ final class QuotaRecounter {
      *
      * @return false if the update may be skipped, so that the entry must be checked again
      */
-    boolean add(Inode directory, DirectoryEntry name) throws StatusException {
+    boolean add(Inode directory, DirectoryEntry name) throws ErrorCodeException {
       InodeId child = new InodeId(name.getDentry().getChild());
       if (child.partition() >= fileSystem.getPartitionGroupsCount()) {
-        throw new StatusException(ErrorCode.BUSY, "the file system has grown");
+        throw new ErrorCodeException(ErrorCode.BUSY, "the file system has grown");
       }
-      GroupId group = new GroupId(fileSystem.getPartitionGroups(child.partition()));
+      RaftGroupId group = new RaftGroupId(fileSystem.getPartitionGroups(child.partition()));
       List<Long> trees = directory.getExtras().getTreesList();
       SetTrees.Builder set =
           SetTrees.newBuilder()
@@ -142,7 +142,7 @@ final class QuotaRecounter {
       return !inode.getExtras().hasQuota() && inode.getExtras().getTreesList().equals(trees);
     }
 
-    private @Nullable Inode fetchInode(GroupId group, InodeId inode) throws StatusException {
+    private @Nullable Inode fetchInode(RaftGroupId group, InodeId inode) throws ErrorCodeException {
       LookAt.Builder look =
           LookAt.newBuilder().setFileSystem(fileSystem.getId()).setInode(inode.value());
       ParticipateRequest request = ParticipateRequest.newBuilder().setLookAt(look).build();
@@ -159,8 +159,8 @@ final class QuotaRecounter {
           && name.getDentry().equals(home.rows().get(key, Dentry.parser()));
     }
 
-    void send() throws StatusException {
-      Map<GroupId, ParticipateRequest> requests = new HashMap<>();
+    void send() throws ErrorCodeException {
+      Map<RaftGroupId, ParticipateRequest> requests = new HashMap<>();
       moves.forEach(
           (group, move) ->
               requests.put(group, ParticipateRequest.newBuilder().setMoveIntoTrees(move).build()));

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.gc;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -39,7 +39,7 @@ record SessionReaper(
   private static final int SESSIONS_MAX = 1_000_000;
   private static final int TIMEOUT_SECONDS = 10;
 
-  void expire(DataGroup group, LeaderState leadership) throws StatusException {
+  void expire(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
     for (Row row : group.rows().scan(RowKeys.sessions(), null, SESSIONS_MAX)) {
       SessionId session = new SessionId(RowKeys.numberOf(row.key()));
       // A session row of an expired session was left by an admission entry that arrived late.
@@ -61,7 +61,7 @@ record SessionReaper(
    * Deletes expired sessions' replies and locks after their retention. Visits the first slot of
    * each session; every session that held locks has one.
    */
-  private void purge(DataGroup group, LeaderState leadership) throws StatusException {
+  private void purge(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
     List<Row> slot = group.rows().scan(RowKeys.slots(), null, 1);
     while (!slot.isEmpty()) {
       int session = RowKeys.numberOf(slot.get(0).key());
@@ -77,14 +77,14 @@ record SessionReaper(
     }
   }
 
-  private boolean isLive(SessionId session) throws StatusException {
+  private boolean isLive(SessionId session) throws ErrorCodeException {
     try {
       return isLive.apply(session).get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
-      throw new StatusException(ErrorCode.BUSY, "the coordinator does not respond: " + e);
+      throw new ErrorCodeException(ErrorCode.BUSY, "the coordinator does not respond: " + e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
     }
   }
 }

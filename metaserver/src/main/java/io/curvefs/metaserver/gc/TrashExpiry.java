@@ -1,14 +1,14 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.TransactionLocks;
-import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -79,7 +79,7 @@ final class TrashExpiry {
 
   private long seenSince;
 
-  private record SearchKey(GroupId group, int fileSystem, String poolSet) {}
+  private record SearchKey(RaftGroupId group, int fileSystem, String poolSet) {}
 
   /**
    * The latest search for blocks.
@@ -87,7 +87,8 @@ final class TrashExpiry {
    * @param pool the pool named in the allocation request
    * @param last the position reached without finding enough blocks, or null if the search has ended
    */
-  private record SpaceSearch(long nanos, VolumePool pool, TrashRows.@Nullable TrashedInode last) {}
+  private record SpaceSearch(
+      long nanos, VolumePool pool, TrashRowReader.@Nullable TrashedInode last) {}
 
   /**
    * Creates the task.
@@ -129,8 +130,8 @@ final class TrashExpiry {
    *
    * @return whether more work may remain
    */
-  boolean expire(DataGroup group, LeaderState leadership, FileSystem fileSystem)
-      throws StatusException {
+  boolean expire(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws ErrorCodeException {
     long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
     QueueScanner.QueuePage oldest =
         queues.next(
@@ -153,8 +154,8 @@ final class TrashExpiry {
    * Purges files early if allocations have requested their blocks. Requests for different volumes
    * of a pool set are served in turn, because a purge for one usually helps the others.
    */
-  void purgeForSpace(DataGroup group, LeaderState leadership, FileSystem fileSystem)
-      throws StatusException {
+  void purgeForSpace(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws ErrorCodeException {
     Map<String, List<Map.Entry<VolumePool, Integer>>> wants =
         leadership.space().drainTrashPurgeRequests(fileSystem.getId()).entrySet().stream()
             .collect(Collectors.groupingBy(want -> want.getKey().poolSet()));
@@ -165,7 +166,7 @@ final class TrashExpiry {
       if (before == null || before.last != null || now - before.nanos >= PAUSE.toNanos()) {
         Map.Entry<VolumePool, Integer> want = next(some.getValue(), before);
         VolumePool pool = want.getKey();
-        TrashRows.TrashedInode last =
+        TrashRowReader.TrashedInode last =
             before != null && before.pool.equals(pool) ? before.last : null;
         int wanted = want.getValue();
         searches.put(
@@ -191,25 +192,25 @@ final class TrashExpiry {
    * @param after the position at which to resume, or null to start with the oldest
    * @return the position reached, or null if the search has ended
    */
-  private TrashRows.@Nullable TrashedInode purgeForSpace(
-      DataGroup group,
+  private TrashRowReader.@Nullable TrashedInode purgeForSpace(
+      MetadataRaftGroup group,
       LeaderState leadership,
       FileSystem fileSystem,
       VolumePool pool,
       int wanted,
-      TrashRows.@Nullable TrashedInode after)
-      throws StatusException {
-    TrashRows trash = new TrashRows(group.rows(), fileSystem.getId());
+      TrashRowReader.@Nullable TrashedInode after)
+      throws ErrorCodeException {
+    TrashRowReader trash = new TrashRowReader(group.rows(), fileSystem.getId());
     NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
     VolumeFileSearch search =
         new VolumeFileSearch(namespace, pool.volumes()::includes, Long.MAX_VALUE);
     long blocks = Math.max(wanted, BLOCKS_MIN);
     long missing = Math.max(blocks * VolumeLayout.BLOCK_BYTES, trash.bytes(pool.poolSet()) / SHARE);
-    TrashRows.TrashedInode last = after;
+    TrashRowReader.TrashedInode last = after;
     for (int steps = 0; steps < STEPS_MAX && missing > 0; steps++) {
       EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(clock.millis());
-      List<TrashRows.TrashedInode> some = trash.byAge(last, INODES_PER_STEP);
-      for (TrashRows.TrashedInode aged : some) {
+      List<TrashRowReader.TrashedInode> some = trash.byAge(last, INODES_PER_STEP);
+      for (TrashRowReader.TrashedInode aged : some) {
         last = aged;
         Inode inode = namespace.inode(aged.inode());
         if (missing > 0
@@ -235,20 +236,23 @@ final class TrashExpiry {
   private static boolean hasBlocksOf(Inode inode, VolumePool pool) {
     return inode.getType() == FileType.REGULAR
         && inode.getAllocated() > 0
-        && TrashRows.poolSet(inode).equals(pool.poolSet());
+        && TrashRowReader.poolSet(inode).equals(pool.poolSet());
   }
 
   /** Adds an inode unless it is locked by a restore, which would block the whole entry. */
   private static void add(
-      EmptyTrash.Builder empty, DataGroup group, FileSystem fileSystem, InodeId inode) {
+      EmptyTrash.Builder empty, MetadataRaftGroup group, FileSystem fileSystem, InodeId inode) {
     if (!TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem.getId(), inode.value()))) {
       empty.addInodes(inode.value());
     }
   }
 
   private static void propose(
-      DataGroup group, LeaderState leadership, FileSystem fileSystem, EmptyTrash.Builder empty)
-      throws StatusException {
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      EmptyTrash.Builder empty)
+      throws ErrorCodeException {
     BlockingProposer.proposeYielding(
         group,
         leadership,

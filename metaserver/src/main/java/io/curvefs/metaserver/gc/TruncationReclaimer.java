@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -23,8 +23,8 @@ final class TruncationReclaimer {
    * @param fileSystem an active file system; one that is being deleted is not freed this way
    * @return whether more work may remain
    */
-  static boolean free(DataGroup group, LeaderState leadership, int fileSystem)
-      throws StatusException {
+  static boolean free(MetadataRaftGroup group, LeaderState leadership, int fileSystem)
+      throws ErrorCodeException {
     List<Row> files = group.rows().scan(RowKeys.pendingTruncations(fileSystem), null, 1);
     for (Row file : files) {
       FreeCut.Builder free =

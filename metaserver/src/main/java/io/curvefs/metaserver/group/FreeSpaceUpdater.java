@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.group;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.BlockRanges;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BorrowBlocks;
@@ -66,7 +66,11 @@ final class FreeSpaceUpdater {
       LendBlocks lend = entry.getLendBlocks();
       return outcome.whenComplete(
           (done, failure) ->
-              settle(lend.getFileSystem(), BlockRanges.of(lend.getRangesList()), done, failure));
+              settle(
+                  lend.getFileSystem(),
+                  BlockRangeProtoConverter.of(lend.getRangesList()),
+                  done,
+                  failure));
     }
     if (entry.hasBorrowBlocks()) {
       return outcome.whenComplete((done, failure) -> borrow(entry.getBorrowBlocks(), done));
@@ -94,11 +98,11 @@ final class FreeSpaceUpdater {
 
   private void returnBorrowed(
       ReturnBorrowed back, @Nullable Outcome outcome, @Nullable Throwable failure) {
-    List<BlockRange> ranges = BlockRanges.of(back.getRangesList());
+    List<BlockRange> ranges = BlockRangeProtoConverter.of(back.getRangesList());
     settle(back.getFileSystem(), ranges, outcome, failure);
-    SpaceRows held = new SpaceRows(rows, back.getFileSystem());
+    VolumeSpaceRows held = new VolumeSpaceRows(rows, back.getFileSystem());
     for (BlockRange range : ranges) {
-      long address = SpaceRows.groupOf(range.address());
+      long address = VolumeSpaceRows.groupOf(range.address());
       if (held.heldBlockGroup(address) == null) {
         space.removeBorrowed(back.getFileSystem(), address);
       }
@@ -111,7 +115,7 @@ final class FreeSpaceUpdater {
     boolean returns = false;
     for (Effect effect : mutation.getEffectsList()) {
       if (effect.hasReserveBlocks()) {
-        taken.addAll(BlockRanges.of(effect.getReserveBlocks().getRangesList()));
+        taken.addAll(BlockRangeProtoConverter.of(effect.getReserveBlocks().getRangesList()));
       }
       returns |= effect.hasReturnBlocks();
     }
@@ -138,7 +142,7 @@ final class FreeSpaceUpdater {
       @Nullable Throwable failure) {
     if (outcome == null) {
       // After any other failure, the entry may or may not be in the log, and the term ends.
-      if (failure != null && RpcErrors.unwrap(failure) instanceof StatusException) {
+      if (failure != null && RpcErrors.unwrap(failure) instanceof ErrorCodeException) {
         space.release(fileSystem, taken);
       }
     } else if (outcome.getKind() != Outcome.Kind.APPLIED) {
@@ -148,7 +152,7 @@ final class FreeSpaceUpdater {
 
   private void free(int fileSystem, @Nullable Outcome outcome) {
     if (outcome != null && outcome.getKind() == Outcome.Kind.APPLIED) {
-      space.release(fileSystem, BlockRanges.of(outcome.getFreedList()));
+      space.release(fileSystem, BlockRangeProtoConverter.of(outcome.getFreedList()));
     }
   }
 
@@ -162,7 +166,7 @@ final class FreeSpaceUpdater {
   }
 
   private void drop(DropBlockGroups drop) {
-    SpaceRows held = new SpaceRows(rows, drop.getFileSystem());
+    VolumeSpaceRows held = new VolumeSpaceRows(rows, drop.getFileSystem());
     for (long address : drop.getAddressesList()) {
       space.finishClose(drop.getFileSystem(), address, held.heldBlockGroup(address) == null);
     }

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.group;
 
-import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.LeaseTable;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.ReplyCache;
@@ -32,19 +32,19 @@ public final class LeaderState {
   private static final int TOUCHED_MAX = 10_000;
   private static final int UNSETTLED_MAX = 100;
 
-  private final GroupId group;
+  private final RaftGroupId group;
   private final long term;
   private final int era = WallClock.SYSTEM.idSeconds();
   private final InodeAllocator inodes;
-  private final OpenFileTable opens;
-  private final LeaseTable leases;
+  private final SessionOpenInodeTracker opens;
+  private final InodeLeaseTable leases;
 
   /** Inode changes of prepared transactions. */
-  private final Map<TransactionId, List<LeaseTable.InodeChange>> prepared =
+  private final Map<TransactionId, List<InodeLeaseTable.InodeChange>> prepared =
       new ConcurrentHashMap<>();
 
   private final FreeBlockAllocator space;
-  private final DiscardOffers discards = new DiscardOffers(System::nanoTime);
+  private final BlockDiscardDispatcher discards = new BlockDiscardDispatcher(System::nanoTime);
   private final AtomicLong transactionNumbers = new AtomicLong();
 
   /** Recently written chunks that may have become worth compacting. */
@@ -67,7 +67,7 @@ public final class LeaderState {
    *
    * @param mayHaveLeases whether a session may hold a lease from an earlier leader
    */
-  LeaderState(GroupId group, long term, RowView rows, Predicate<SessionId> mayHaveLeases) {
+  LeaderState(RaftGroupId group, long term, RowView rows, Predicate<SessionId> mayHaveLeases) {
     this.group = group;
     this.term = term;
     this.inodes = new InodeAllocator(rows);
@@ -78,9 +78,9 @@ public final class LeaderState {
             .filter(session -> ReplyCache.isAdmitted(rows, session))
             .map(SessionId::new)
             .toList();
-    this.opens = new OpenFileTable(sessions);
+    this.opens = new SessionOpenInodeTracker(sessions);
     this.leases =
-        new LeaseTable(
+        new InodeLeaseTable(
             term,
             sessions.stream().filter(mayHaveLeases).toList(),
             System::nanoTime,
@@ -106,7 +106,7 @@ public final class LeaderState {
     return inodes;
   }
 
-  public OpenFileTable opens() {
+  public SessionOpenInodeTracker opens() {
     return opens;
   }
 
@@ -115,7 +115,7 @@ public final class LeaderState {
     opens.markUnreported(session);
   }
 
-  public LeaseTable leases() {
+  public InodeLeaseTable leases() {
     return leases;
   }
 
@@ -130,7 +130,7 @@ public final class LeaderState {
    * Registers a change that a transaction has prepared or is about to prepare. The change stays in
    * progress until {@link #finished}.
    */
-  void prepared(TransactionId transaction, LeaseTable.InodeChange change) {
+  void prepared(TransactionId transaction, InodeLeaseTable.InodeChange change) {
     prepared.merge(
         transaction,
         List.of(change),
@@ -138,14 +138,14 @@ public final class LeaderState {
   }
 
   /** Ends and unregisters a change that the transaction did not prepare after all. */
-  void notPrepared(TransactionId transaction, LeaseTable.InodeChange change) {
+  void notPrepared(TransactionId transaction, InodeLeaseTable.InodeChange change) {
     prepared.computeIfPresent(
         transaction,
         (id, changes) -> {
           if (changes.contains(change)) {
             change.end();
           }
-          List<LeaseTable.InodeChange> others =
+          List<InodeLeaseTable.InodeChange> others =
               changes.stream().filter(one -> one != change).toList();
           return others.isEmpty() ? null : others;
         });
@@ -162,7 +162,7 @@ public final class LeaderState {
 
   /** Ends the prepared changes of a transaction that has committed or aborted. */
   void finished(TransactionId transaction, boolean committed) {
-    List<LeaseTable.InodeChange> changes = prepared.remove(transaction);
+    List<InodeLeaseTable.InodeChange> changes = prepared.remove(transaction);
     if (changes != null) {
       changes.forEach(change -> change.endTransaction(committed));
     }
@@ -174,7 +174,7 @@ public final class LeaderState {
   }
 
   /** Blocks whose quarantine has expired and that are being discarded. */
-  public DiscardOffers discards() {
+  public BlockDiscardDispatcher discards() {
     return discards;
   }
 

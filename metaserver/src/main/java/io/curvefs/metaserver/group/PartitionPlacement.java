@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.group;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.VolumeStorage;
 import org.jspecify.annotations.Nullable;
 
@@ -10,32 +10,32 @@ public interface PartitionPlacement {
   /**
    * The group that holds a partition.
    *
-   * @throws StatusException BUSY when this server does not know the file system or the partition
+   * @throws ErrorCodeException BUSY when this server does not know the file system or the partition
    *     (yet)
    */
-  GroupId groupOf(int fileSystem, int partition) throws StatusException;
+  RaftGroupId groupOf(int fileSystem, int partition) throws ErrorCodeException;
 
   /**
    * Chooses a random partition for a new directory, favoring emptier ones.
    *
-   * @throws StatusException BUSY when this server does not know the file system (yet)
+   * @throws ErrorCodeException BUSY when this server does not know the file system (yet)
    */
-  int choosePartition(int fileSystem) throws StatusException;
+  int choosePartition(int fileSystem) throws ErrorCodeException;
 
   /**
    * Returns the volumes of a file system.
    *
    * @return null if its file data is in an object store
-   * @throws StatusException BUSY when this server does not know the file system (yet)
+   * @throws ErrorCodeException BUSY when this server does not know the file system (yet)
    */
-  @Nullable VolumeStorage volumes(int fileSystem) throws StatusException;
+  @Nullable VolumeStorage volumes(int fileSystem) throws ErrorCodeException;
 
   /**
    * Returns the file system's trash retention in seconds, or 0 if the trash is disabled.
    *
-   * @throws StatusException BUSY when this server does not know the file system (yet)
+   * @throws ErrorCodeException BUSY when this server does not know the file system (yet)
    */
-  int trashSeconds(int fileSystem) throws StatusException;
+  int trashSeconds(int fileSystem) throws ErrorCodeException;
 
   /** Whether the replicas of all metaservers understand {@code Mutation.era}. */
   boolean haveEras();

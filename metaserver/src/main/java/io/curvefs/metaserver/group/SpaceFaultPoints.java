@@ -2,30 +2,30 @@ package io.curvefs.metaserver.group;
 
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The {@link FaultPoint}s passed by log entries that change block ownership. */
+/** The {@link CrashPoint}s passed by log entries that change block ownership. */
 enum SpaceFaultPoints {
-  RESERVE(FaultPoint.RESERVE_PLANNED, FaultPoint.RESERVE_APPLIED),
-  COMMIT(FaultPoint.COMMIT_PLANNED, FaultPoint.COMMIT_APPLIED),
-  RETURN(FaultPoint.RETURN_PLANNED, FaultPoint.RETURN_APPLIED),
-  FREE(FaultPoint.FREE_PLANNED, FaultPoint.FREE_APPLIED),
-  RECLAIM(FaultPoint.RECLAIM_PLANNED, FaultPoint.RECLAIM_APPLIED),
-  RELEASE(FaultPoint.RELEASE_PLANNED, FaultPoint.RELEASE_APPLIED),
-  EXPIRE(FaultPoint.EXPIRE_PLANNED, FaultPoint.EXPIRE_APPLIED),
-  HOLD(FaultPoint.HOLD_PLANNED, FaultPoint.HOLD_APPLIED),
-  DROP(FaultPoint.DROP_PLANNED, FaultPoint.DROP_APPLIED),
-  LEND(FaultPoint.LEND_PLANNED, FaultPoint.LEND_APPLIED),
-  BORROW(FaultPoint.BORROW_PLANNED, FaultPoint.BORROW_APPLIED),
-  HAND_BACK(FaultPoint.HAND_BACK_PLANNED, FaultPoint.HAND_BACK_APPLIED),
-  END_LOAN(FaultPoint.END_LOAN_PLANNED, FaultPoint.END_LOAN_APPLIED);
+  RESERVE(CrashPoint.RESERVE_PLANNED, CrashPoint.RESERVE_APPLIED),
+  COMMIT(CrashPoint.COMMIT_PLANNED, CrashPoint.COMMIT_APPLIED),
+  RETURN(CrashPoint.RETURN_PLANNED, CrashPoint.RETURN_APPLIED),
+  FREE(CrashPoint.FREE_PLANNED, CrashPoint.FREE_APPLIED),
+  RECLAIM(CrashPoint.RECLAIM_PLANNED, CrashPoint.RECLAIM_APPLIED),
+  RELEASE(CrashPoint.RELEASE_PLANNED, CrashPoint.RELEASE_APPLIED),
+  EXPIRE(CrashPoint.EXPIRE_PLANNED, CrashPoint.EXPIRE_APPLIED),
+  HOLD(CrashPoint.HOLD_PLANNED, CrashPoint.HOLD_APPLIED),
+  DROP(CrashPoint.DROP_PLANNED, CrashPoint.DROP_APPLIED),
+  LEND(CrashPoint.LEND_PLANNED, CrashPoint.LEND_APPLIED),
+  BORROW(CrashPoint.BORROW_PLANNED, CrashPoint.BORROW_APPLIED),
+  HAND_BACK(CrashPoint.HAND_BACK_PLANNED, CrashPoint.HAND_BACK_APPLIED),
+  END_LOAN(CrashPoint.END_LOAN_PLANNED, CrashPoint.END_LOAN_APPLIED);
 
-  final FaultPoint planned;
-  final FaultPoint applied;
+  final CrashPoint planned;
+  final CrashPoint applied;
 
-  SpaceFaultPoints(FaultPoint planned, FaultPoint applied) {
+  SpaceFaultPoints(CrashPoint planned, CrashPoint applied) {
     this.planned = planned;
     this.applied = applied;
   }

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
@@ -126,19 +126,19 @@ public record ClusterJoiner(
     }
   }
 
-  private void requireSame(ServerInfo expected, HelloReply reply) throws StatusException {
+  private void requireSame(ServerInfo expected, HelloReply reply) throws ErrorCodeException {
     HostPort address = LeaderClient.address(expected);
     String theirs = reply.getClusterUuid();
     String ours = directory.clusterUuid();
     if (!theirs.isEmpty() && !ours.isEmpty() && !theirs.equals(ours)) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.OTHER_CLUSTER,
           "this data directory belongs to cluster %s, but %s belongs to cluster %s%s"
               .formatted(ours, address, theirs, HeartbeatSender.OTHER_CLUSTER_ADVICE));
     }
     // In an existing cluster, a server may have moved to another server's former address.
     if (ours.isEmpty() && reply.getServer().getId() != expected.getId()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.OTHER_CLUSTER,
           "--peers says that server %s is at %s, but server %s responds there"
               .formatted(expected.getId(), address, reply.getServer().getId()));
@@ -161,7 +161,7 @@ public record ClusterJoiner(
    */
   private void adoptRaftNames(HelloReply other) throws IOException {
     if (!directory.clusterUuid().isEmpty()
-        || directory.has(GroupId.COORDINATOR)
+        || directory.has(RaftGroupId.COORDINATOR)
         || other.getRaftTag().isEmpty()) {
       return;
     }
@@ -197,7 +197,7 @@ public record ClusterJoiner(
     try {
       reply = leaders.coordinate(request, JOIN_TIMEOUT).join();
     } catch (CompletionException e) {
-      if (!(RpcErrors.unwrap(e) instanceof StatusException refused)) {
+      if (!(RpcErrors.unwrap(e) instanceof ErrorCodeException refused)) {
         throw e;
       }
       throw refused.errorCode() == ErrorCode.BAD_REQUEST ? olderVersionError("") : refused;

@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
@@ -61,7 +61,7 @@ public final class ClusterMap implements PartitionPlacement {
     latest = reply;
   }
 
-  public List<HostPort> members(GroupId group) {
+  public List<HostPort> members(RaftGroupId group) {
     if (group.value() == 0) {
       return coordinator.get();
     }
@@ -143,34 +143,34 @@ public final class ClusterMap implements PartitionPlacement {
         : reply.getFileSystemsInUseList().contains(fileSystem);
   }
 
-  private FileSystem fileSystem(int id) throws StatusException {
+  private FileSystem fileSystem(int id) throws ErrorCodeException {
     FileSystem fileSystem = fileSystems.get(id);
     if (fileSystem == null) {
       // Either it is new and not yet in our map, or it was deleted and the client will be notified.
-      throw new StatusException(ErrorCode.BUSY, "file system " + id + " is not known here yet");
+      throw new ErrorCodeException(ErrorCode.BUSY, "file system " + id + " is not known here yet");
     }
     return fileSystem;
   }
 
   @Override
-  public GroupId groupOf(int fileSystem, int partition) throws StatusException {
+  public RaftGroupId groupOf(int fileSystem, int partition) throws ErrorCodeException {
     FileSystem found = fileSystem(fileSystem);
     // other servers learned of the partition before this one
     if (partition >= found.getPartitionGroupsCount()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BUSY, "partition " + partition + " is not known here yet");
     }
-    return new GroupId(found.getPartitionGroups(partition));
+    return new RaftGroupId(found.getPartitionGroups(partition));
   }
 
   @Override
-  public @Nullable VolumeStorage volumes(int fileSystem) throws StatusException {
+  public @Nullable VolumeStorage volumes(int fileSystem) throws ErrorCodeException {
     FileSystem found = fileSystem(fileSystem);
     return found.hasVolumeStorage() ? found.getVolumeStorage() : null;
   }
 
   @Override
-  public int trashSeconds(int fileSystem) throws StatusException {
+  public int trashSeconds(int fileSystem) throws ErrorCodeException {
     return fileSystem(fileSystem).getTrashSeconds();
   }
 
@@ -203,7 +203,7 @@ public final class ClusterMap implements PartitionPlacement {
    */
   Set<SessionId> mayHaveLeases(CoordinateReply reply) {
     Long seen = leasesSeen;
-    if (seen == null || System.nanoTime() - seen > LeaseTable.LEASE.toNanos()) {
+    if (seen == null || System.nanoTime() - seen > InodeLeaseTable.LEASE.toNanos()) {
       return Set.of(); // some metaserver does not support leases
     }
     Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());
@@ -212,7 +212,7 @@ public final class ClusterMap implements PartitionPlacement {
   }
 
   @Override
-  public int choosePartition(int fileSystem) throws StatusException {
+  public int choosePartition(int fileSystem) throws ErrorCodeException {
     FileSystem found = fileSystem(fileSystem);
     List<Integer> all = found.getPartitionGroupsList();
     List<Integer> groups =

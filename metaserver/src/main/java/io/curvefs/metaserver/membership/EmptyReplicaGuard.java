@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.membership;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -45,10 +45,10 @@ public final class EmptyReplicaGuard {
   private final LeaderClient leaders;
 
   /** Groups whose wait has been logged. */
-  private final Set<GroupId> waiting = new HashSet<>();
+  private final Set<RaftGroupId> waiting = new HashSet<>();
 
   /** Groups that are moving here and whose wait has been logged. */
-  private final Set<GroupId> arriving = new HashSet<>();
+  private final Set<RaftGroupId> arriving = new HashSet<>();
 
   public EmptyReplicaGuard(
       Supplier<ServerInfo> self, DataDirectory directory, RpcClient rpc, LeaderClient leaders) {
@@ -74,8 +74,8 @@ public final class EmptyReplicaGuard {
   /** Waits until the existing coordinator group may be started on this server. */
   public void awaitCoordinator() {
     while (!coordinatorCommits()) {
-      warnOnce(GroupId.COORDINATOR);
-      if (directory.has(GroupId.COORDINATOR)) {
+      warnOnce(RaftGroupId.COORDINATOR);
+      if (directory.has(RaftGroupId.COORDINATOR)) {
         return;
       }
     }
@@ -93,7 +93,7 @@ public final class EmptyReplicaGuard {
    *
    * @param others the addresses of its other members
    */
-  public boolean mayStart(GroupId group, Collection<HostPort> others) {
+  public boolean mayStart(RaftGroupId group, Collection<HostPort> others) {
     // do not wait for the others: one may have failed before it started the group
     if (directory.isNew(group)) {
       return true;
@@ -113,7 +113,7 @@ public final class EmptyReplicaGuard {
   /**
    * Returns whether this server may create an empty replica of a group that it is being added to.
    */
-  boolean mayJoin(GroupId group) {
+  boolean mayJoin(RaftGroupId group) {
     if (isSafeToStart(group)) {
       arriving.remove(group);
       return true;
@@ -124,12 +124,12 @@ public final class EmptyReplicaGuard {
     return false;
   }
 
-  private boolean isSafeToStart(GroupId group) {
+  private boolean isSafeToStart(RaftGroupId group) {
     return directory.has(group) || othersCommit(group);
   }
 
-  private boolean othersCommit(GroupId group) {
-    if (group.equals(GroupId.COORDINATOR)) {
+  private boolean othersCommit(RaftGroupId group) {
+    if (group.equals(RaftGroupId.COORDINATOR)) {
       return coordinatorCommits();
     }
     ParticipateRequest noOp = // a no-op entry: ends the loans of no file system
@@ -151,7 +151,7 @@ public final class EmptyReplicaGuard {
     }
   }
 
-  private void warnOnce(GroupId group) {
+  private void warnOnce(RaftGroupId group) {
     if (waiting.add(group)) {
       log.warn(
           "no data of group {} on this server's disk: it rejoins once the other members have a"

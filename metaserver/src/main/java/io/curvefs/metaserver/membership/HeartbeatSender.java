@@ -1,14 +1,14 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.raft.RaftHost;
-import io.curvefs.metaserver.service.SessionLiveness;
+import io.curvefs.metaserver.service.SessionLivenessQuery;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
  * Sends a heartbeat with this server's status to the coordinator every second, and applies the
  * cluster state in the response.
  */
-public final class HeartbeatSender implements SessionLiveness {
+public final class HeartbeatSender implements SessionLivenessQuery {
   private static final Logger log = LoggerFactory.getLogger(HeartbeatSender.class);
   private static final int HEARTBEAT_MILLIS = 1000;
 
@@ -64,7 +64,7 @@ public final class HeartbeatSender implements SessionLiveness {
   private final EmptyReplicaGuard emptyReplicaGuard;
   private final LocalReplicaReconciler replicaReconciler;
   private final RaftHost raft;
-  private final HeartbeatCredentials keys;
+  private final HeartbeatAuthState keys;
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
@@ -89,7 +89,7 @@ public final class HeartbeatSender implements SessionLiveness {
       EmptyReplicaGuard emptyReplicaGuard,
       LongSupplier nanoTime,
       RaftHost raft,
-      HeartbeatCredentials keys,
+      HeartbeatAuthState keys,
       Consumer<String> fatal) {
     this.keys = keys;
     this.self = self;
@@ -132,11 +132,11 @@ public final class HeartbeatSender implements SessionLiveness {
       fatal.accept(String.valueOf(e.getMessage()));
     } catch (RuntimeException e) {
       Throwable cause = RpcErrors.unwrap(e);
-      if (cause instanceof StatusException refused
+      if (cause instanceof ErrorCodeException refused
           && refused.errorCode() == ErrorCode.OTHER_CLUSTER) {
         fatal.accept(
             "this metaserver may not join: " + refused.getMessage() + OTHER_CLUSTER_ADVICE);
-      } else if (cause instanceof StatusException refused
+      } else if (cause instanceof ErrorCodeException refused
           && refused.errorCode() == ErrorCode.NO_MEMBER) {
         fatal.accept(String.valueOf(refused.getMessage()));
       } else if (RpcErrors.isAuthFailure(cause) && keys.key() == null) {
@@ -208,7 +208,7 @@ public final class HeartbeatSender implements SessionLiveness {
     int last = 0;
     boolean all = true;
     for (GroupInfo group : map.groups()) {
-      GroupId id = new GroupId(group.getId());
+      RaftGroupId id = new RaftGroupId(group.getId());
       last = Math.max(last, id.value());
       if (groups.find(id) == null && group.getServersList().contains(self.getId())) {
         all &= hostNew(group);
@@ -232,9 +232,9 @@ public final class HeartbeatSender implements SessionLiveness {
             .toList();
     boolean may =
         members.size() == group.getServersCount()
-            && emptyReplicaGuard.mayStart(new GroupId(group.getId()), others);
+            && emptyReplicaGuard.mayStart(new RaftGroupId(group.getId()), others);
     if (may) {
-      groups.ensure(new GroupId(group.getId()), members.stream().map(RaftNames::of).toList());
+      groups.ensure(new RaftGroupId(group.getId()), members.stream().map(RaftNames::of).toList());
     }
     return may;
   }

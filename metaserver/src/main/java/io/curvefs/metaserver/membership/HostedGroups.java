@@ -1,24 +1,24 @@
 package io.curvefs.metaserver.membership;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.Coordinator;
-import io.curvefs.metaserver.coordinator.CoordinatorReplica;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.coordinator.CoordinatorStateMachine;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.ServerMetrics;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
-import io.curvefs.metaserver.raft.ReplicaPosition;
-import io.curvefs.metaserver.state.PartitionReplica;
+import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
-import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.Outcome;
@@ -47,9 +47,9 @@ public final class HostedGroups implements AutoCloseable {
   private final ServerMetrics metrics;
   private final Coordinator coordinator;
   private final Predicate<SessionId> mayHaveLeases;
-  private final Map<GroupId, DataGroup> groups = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground = new ForegroundLoad(System::nanoTime);
-  private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
+  private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> coordinatorGroup;
 
   /**
    * Creates an empty set of groups.
@@ -78,41 +78,41 @@ public final class HostedGroups implements AutoCloseable {
    * @param members the Raft addresses, used only if the group is new on this server; if empty, the
    *     replica waits to be added
    */
-  public synchronized void ensure(GroupId id, List<HostPort> members) throws IOException {
+  public synchronized void ensure(RaftGroupId id, List<HostPort> members) throws IOException {
     if (closed || raft(id) != null) {
       return;
     }
-    if (id.equals(GroupId.COORDINATOR)) {
-      RaftGroup<CoordinatorOutcome> raft =
+    if (id.equals(RaftGroupId.COORDINATOR)) {
+      RaftGroupReplica<CoordinatorOutcome> raft =
           host.startGroup(
-              id, directory.group(id), members, new CoordinatorReplica(), metrics.group(id));
+              id, directory.group(id), members, new CoordinatorStateMachine(), metrics.group(id));
       coordinatorGroup = raft;
       metrics.registerGroup(raft);
       coordinator.attachReplica(raft);
       return;
     }
-    PartitionReplica replica = new PartitionReplica();
+    DataGroupStateMachine replica = new DataGroupStateMachine();
     LogEntryApplier<Outcome> applier =
         (entry, index, rows) -> {
           foreground.record(entry);
           return replica.apply(entry, index, rows);
         };
-    RaftGroup<Outcome> raft =
+    RaftGroupReplica<Outcome> raft =
         host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
-    DataGroup group = new DataGroup(raft, mayHaveLeases, foreground);
+    MetadataRaftGroup group = new MetadataRaftGroup(raft, mayHaveLeases, foreground);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);
   }
 
   /** Stops this server's replica of a group, keeping its directory. */
-  synchronized void stop(GroupId id) {
-    RaftGroup<?> raft = raft(id);
+  synchronized void stop(RaftGroupId id) {
+    RaftGroupReplica<?> raft = raft(id);
     if (raft == null) {
       return;
     }
     metrics.unregisterGroup(id);
-    if (id.equals(GroupId.COORDINATOR)) {
+    if (id.equals(RaftGroupId.COORDINATOR)) {
       coordinatorGroup = null;
     } else {
       groups.remove(id);
@@ -121,33 +121,34 @@ public final class HostedGroups implements AutoCloseable {
   }
 
   /** Deletes the directory and log of a stopped group. */
-  synchronized void delete(GroupId id) throws IOException {
+  synchronized void delete(RaftGroupId id) throws IOException {
     directory.deleteGroup(id);
     if (!closed) {
       host.deleteLog(id);
     }
   }
 
-  public @Nullable DataGroup find(GroupId id) {
+  public @Nullable MetadataRaftGroup find(RaftGroupId id) {
     return groups.get(id);
   }
 
-  public @Nullable RaftGroup<?> raft(GroupId id) {
-    if (id.equals(GroupId.COORDINATOR)) {
+  public @Nullable RaftGroupReplica<?> raft(RaftGroupId id) {
+    if (id.equals(RaftGroupId.COORDINATOR)) {
       return coordinatorGroup;
     }
-    DataGroup group = groups.get(id);
+    MetadataRaftGroup group = groups.get(id);
     return group == null ? null : group.raft();
   }
 
   /** Returns all Raft replicas, including the coordinator's. */
-  public List<RaftGroup<?>> rafts() {
-    return Stream.<RaftGroup<?>>concat(
-            Stream.ofNullable(coordinatorGroup), groups.values().stream().map(DataGroup::raft))
+  public List<RaftGroupReplica<?>> rafts() {
+    return Stream.<RaftGroupReplica<?>>concat(
+            Stream.ofNullable(coordinatorGroup),
+            groups.values().stream().map(MetadataRaftGroup::raft))
         .toList();
   }
 
-  public Collection<DataGroup> all() {
+  public Collection<MetadataRaftGroup> all() {
     return groups.values();
   }
 
@@ -157,7 +158,7 @@ public final class HostedGroups implements AutoCloseable {
    */
   Set<LeaderState> awaitingLeaseRecovery() {
     return groups.values().stream()
-        .map(DataGroup::leadership)
+        .map(MetadataRaftGroup::leadership)
         .filter(leadership -> leadership != null && !leadership.leases().isSettled())
         .collect(Collectors.toUnmodifiableSet());
   }
@@ -179,9 +180,9 @@ public final class HostedGroups implements AutoCloseable {
   }
 
   /** Returns a replica's position and size, without the counters from its rows. */
-  public static GroupLoad.Builder replica(RaftGroup<?> group) {
-    ReplicaPosition position = group.position();
-    StateStore.SizeStats figures = group.storeStats();
+  public static GroupLoad.Builder replica(RaftGroupReplica<?> group) {
+    ReplicaRaftProgress position = group.position();
+    ReplicaRowStore.SizeStats figures = group.storeStats();
     long term = group.leaderTerm();
     // A follower reports its applied index, because it cannot lead with entries that are only
     // replicated.
@@ -193,7 +194,7 @@ public final class HostedGroups implements AutoCloseable {
     return term < 0 ? replica : replica.setLeader(true).setTerm(term);
   }
 
-  private static GroupLoad load(DataGroup group) {
+  private static GroupLoad load(MetadataRaftGroup group) {
     GroupLoad.Builder load = replica(group.raft()).setRequests(group.requests());
     LeaderState leadership = group.leadership();
     if (leadership == null) {
@@ -210,7 +211,7 @@ public final class HostedGroups implements AutoCloseable {
   @Override
   public synchronized void close() {
     closed = true;
-    rafts().forEach(RaftGroup::close);
+    rafts().forEach(RaftGroupReplica::close);
     coordinatorGroup = null;
     groups.clear();
   }

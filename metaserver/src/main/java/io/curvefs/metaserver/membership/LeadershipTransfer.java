@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.RaftNames;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.ServerInfo;
@@ -53,7 +53,7 @@ public final class LeadershipTransfer {
 
   private final ServerInfo self;
   private final Supplier<List<ServerInfo>> servers;
-  private final Supplier<List<RaftGroup<?>>> groups;
+  private final Supplier<List<RaftGroupReplica<?>>> groups;
   private final Function<HostPort, CompletableFuture<HelloReply>> greet;
   private volatile boolean shuttingDown;
 
@@ -67,7 +67,7 @@ public final class LeadershipTransfer {
   public LeadershipTransfer(
       ServerInfo self,
       Supplier<List<ServerInfo>> servers,
-      Supplier<List<RaftGroup<?>>> groups,
+      Supplier<List<RaftGroupReplica<?>>> groups,
       Function<HostPort, CompletableFuture<HelloReply>> greet) {
     this.self = self;
     this.servers = servers;
@@ -82,9 +82,9 @@ public final class LeadershipTransfer {
 
   /** Handles a command from the coordinator to a group's leader. */
   public CompletableFuture<SteerReply> handle(SteerRequest request) {
-    RaftGroup<?> group =
+    RaftGroupReplica<?> group =
         groups.get().stream()
-            .filter(one -> one.id().equals(new GroupId(request.getGroup())))
+            .filter(one -> one.id().equals(new RaftGroupId(request.getGroup())))
             .findFirst()
             .orElse(null);
     if (group == null || group.leaderTerm() < 0) {
@@ -93,7 +93,8 @@ public final class LeadershipTransfer {
     return switch (request.getKindCase()) {
       case LEAD -> transferTo(group, request.getLead());
       case CHANGE_MEMBERS ->
-          MembershipChangeHandler.handle(group, request.getChangeMembers(), () -> stepDown(group));
+          RaftMembershipChangeHandler.handle(
+              group, request.getChangeMembers(), () -> stepDown(group));
       case KIND_NOT_SET ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST,
@@ -101,14 +102,14 @@ public final class LeadershipTransfer {
     };
   }
 
-  private CompletableFuture<SteerReply> transferTo(RaftGroup<?> group, ServerInfo to) {
+  private CompletableFuture<SteerReply> transferTo(RaftGroupReplica<?> group, ServerInfo to) {
     if (to.getId() == self.getId()) {
       return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
     }
     return hello(to)
         .thenCompose(
             hello -> {
-              StatusException obstacle = whyCannotLead(group, to, hello);
+              ErrorCodeException obstacle = whyCannotLead(group, to, hello);
               return obstacle == null
                   ? group.transferLeadership(RaftNames.of(to))
                   : CompletableFuture.failedFuture(obstacle);
@@ -122,24 +123,25 @@ public final class LeadershipTransfer {
                             "server " + to.getId() + " has not taken over group " + group.id())));
   }
 
-  private static StatusException wrongState(String why) {
-    return new StatusException(ErrorCode.WRONG_STATE, why);
+  private static ErrorCodeException wrongState(String why) {
+    return new ErrorCodeException(ErrorCode.WRONG_STATE, why);
   }
 
   /**
    * Transfers the leadership of a group that this server is leaving to any other member. Fails with
    * BUSY while the members are catching up.
    */
-  private CompletableFuture<Boolean> stepDown(RaftGroup<?> group) {
+  private CompletableFuture<Boolean> stepDown(RaftGroupReplica<?> group) {
     Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked = greetOthers();
     return CompletableFuture.allOf(asked.values().toArray(CompletableFuture[]::new))
         .thenCompose(
             answered -> {
               List<ServerInfo> candidates = new ArrayList<>();
-              StatusException problem = wrongState("no other server can lead group " + group.id());
+              ErrorCodeException problem =
+                  wrongState("no other server can lead group " + group.id());
               for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
                   asked.entrySet()) {
-                StatusException obstacle =
+                ErrorCodeException obstacle =
                     whyCannotLead(group, one.getKey(), one.getValue().join());
                 if (obstacle == null) {
                   candidates.add(one.getKey());
@@ -174,8 +176,8 @@ public final class LeadershipTransfer {
    * Returns why a server cannot lead a group right now, or null if it can. The error is BUSY if it
    * will be able to soon.
    */
-  private static @Nullable StatusException whyCannotLead(
-      RaftGroup<?> group, ServerInfo server, @Nullable HelloReply hello) {
+  private static @Nullable ErrorCodeException whyCannotLead(
+      RaftGroupReplica<?> group, ServerInfo server, @Nullable HelloReply hello) {
     String name = "server " + server.getId();
     if (hello == null) {
       return wrongState(name + " does not respond");
@@ -191,7 +193,7 @@ public final class LeadershipTransfer {
         long lacks = group.position().lastIndex() - replica.getLastIndex();
         return lacks <= MAX_LAG_ENTRIES
             ? null
-            : new StatusException(
+            : new ErrorCodeException(
                 ErrorCode.BUSY,
                 "%s is %s entries behind in group %s: it is catching up"
                     .formatted(name, lacks, group.id()));
@@ -206,7 +208,8 @@ public final class LeadershipTransfer {
    */
   public void transferAllForShutdown() {
     shuttingDown = true;
-    List<RaftGroup<?>> led = groups.get().stream().filter(one -> one.leaderTerm() >= 0).toList();
+    List<RaftGroupReplica<?>> led =
+        groups.get().stream().filter(one -> one.leaderTerm() >= 0).toList();
     Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked =
         led.isEmpty() ? Map.of() : greetOthers();
     if (asked.isEmpty()) {
@@ -230,7 +233,7 @@ public final class LeadershipTransfer {
     int left = led.size();
     for (int from = 0; from < led.size(); from += CONCURRENT_TRANSFERS) {
       List<CompletableFuture<Boolean>> some = new ArrayList<>();
-      for (RaftGroup<?> group :
+      for (RaftGroupReplica<?> group :
           led.subList(from, Math.min(led.size(), from + CONCURRENT_TRANSFERS))) {
         List<ServerInfo> candidates =
             others.keySet().stream()
@@ -264,7 +267,7 @@ public final class LeadershipTransfer {
   }
 
   private static CompletableFuture<Boolean> transferToAny(
-      RaftGroup<?> group, List<ServerInfo> servers) {
+      RaftGroupReplica<?> group, List<ServerInfo> servers) {
     return group
         .transferLeadership(RaftNames.of(servers.get(0)))
         .thenComposeAsync( // not on the group's own thread, which must keep running

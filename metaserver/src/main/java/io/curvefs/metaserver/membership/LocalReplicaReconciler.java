@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.membership;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaMove;
@@ -43,7 +43,7 @@ record LocalReplicaReconciler(
             .map(ReplicaMove::getGroup)
             .toList();
     for (int group : incoming) {
-      GroupId id = new GroupId(group);
+      RaftGroupId id = new RaftGroupId(group);
       if (groups.raft(id) == null && rejoining.mayJoin(id)) {
         groups.ensure(id, List.of());
         hasBegun = true;
@@ -51,11 +51,11 @@ record LocalReplicaReconciler(
     }
     for (GroupInfo group : map.groups()) {
       if (!incoming.contains(group.getId())) {
-        removeIfNotMember(new GroupId(group.getId()), group.getServersList());
+        removeIfNotMember(new RaftGroupId(group.getId()), group.getServersList());
       }
     }
-    if (!incoming.contains(GroupId.COORDINATOR.value())) {
-      removeIfNotMember(GroupId.COORDINATOR, map.coordinators());
+    if (!incoming.contains(RaftGroupId.COORDINATOR.value())) {
+      removeIfNotMember(RaftGroupId.COORDINATOR, map.coordinators());
     }
     return hasBegun;
   }
@@ -65,7 +65,7 @@ record LocalReplicaReconciler(
    *
    * @param members the member servers, or empty if unknown
    */
-  private void removeIfNotMember(GroupId group, List<Integer> members) throws IOException {
+  private void removeIfNotMember(RaftGroupId group, List<Integer> members) throws IOException {
     if (groups.raft(group) != null
         && !members.isEmpty()
         && !members.contains(self.getId())
@@ -79,7 +79,7 @@ record LocalReplicaReconciler(
    * leader is queried again after the replica has stopped and can acknowledge nothing more. If the
    * server is re-added later, it starts from the state that exists then.
    */
-  private void remove(GroupId group) throws IOException {
+  private void remove(RaftGroupId group) throws IOException {
     groups.stop(group);
     if (isConfirmedNonMember(group)) {
       groups.delete(group);
@@ -90,7 +90,7 @@ record LocalReplicaReconciler(
   }
 
   /** Returns whether the group's leader confirms that this server is not a member. */
-  private boolean isConfirmedNonMember(GroupId group) {
+  private boolean isConfirmedNonMember(RaftGroupId group) {
     SteerRequest query =
         SteerRequest.newBuilder()
             .setGroup(group.value())

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.node;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.backup.RestoredDirectory;
-import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.metaserver.backup.DataDirectoryRestorer;
+import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
@@ -254,7 +254,7 @@ public final class DataDirectory implements AutoCloseable {
    * Whether a server of a formed cluster has run on the directory, or a cluster was restored to it.
    */
   public static boolean isEstablished(Path root) throws IOException {
-    return read(root).containsKey(CLUSTER) || RestoredDirectory.isRestored(root);
+    return read(root).containsKey(CLUSTER) || DataDirectoryRestorer.isRestored(root);
   }
 
   private static boolean isUsed(Properties identity) {
@@ -319,7 +319,7 @@ public final class DataDirectory implements AutoCloseable {
               + "): free up space there if the disk is full",
           e);
     }
-    DiskFiles.force(next);
+    MetaserverLocalFiles.force(next);
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
@@ -347,7 +347,7 @@ public final class DataDirectory implements AutoCloseable {
   public synchronized void saveKey(KeptKey key) throws IOException {
     identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
     save();
-    DiskFiles.force(root);
+    MetaserverLocalFiles.force(root);
   }
 
   /** Returns whether this server has joined, or is about to join, an existing cluster. */
@@ -404,7 +404,7 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  public Path group(GroupId group) {
+  public Path group(RaftGroupId group) {
     return root.resolve(GROUPS).resolve(group.toString());
   }
 
@@ -417,7 +417,7 @@ public final class DataDirectory implements AutoCloseable {
   }
 
   /** Whether it is certain that this server has never hosted the group. */
-  public synchronized boolean isNew(GroupId group) {
+  public synchronized boolean isNew(RaftGroupId group) {
     String known = identity.getProperty(GROUPS_KNOWN);
     return known != null && group.value() > Integer.parseInt(known) && !has(group);
   }
@@ -431,32 +431,32 @@ public final class DataDirectory implements AutoCloseable {
   }
 
   /** Whether this server has hosted the group before. */
-  public boolean has(GroupId group) {
+  public boolean has(RaftGroupId group) {
     return Files.exists(group(group));
   }
 
   /** Deletes the directory of a group that this server no longer hosts. */
-  public void deleteGroup(GroupId group) throws IOException {
+  public void deleteGroup(RaftGroupId group) throws IOException {
     Path gone = root.resolve(GROUPS).resolve(group + DELETING_SUFFIX);
     Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
-    DiskFiles.deleteTree(gone);
+    MetaserverLocalFiles.deleteTree(gone);
   }
 
   /** Finishes deletions that were interrupted by a process exit. */
   private static void finishDeletions(Path root) throws IOException {
-    for (Path group : DiskFiles.list(root.resolve(GROUPS))) {
+    for (Path group : MetaserverLocalFiles.list(root.resolve(GROUPS))) {
       if (group.toString().endsWith(DELETING_SUFFIX)) {
-        DiskFiles.deleteTree(group);
+        MetaserverLocalFiles.deleteTree(group);
       }
     }
   }
 
   /** Groups that this server has hosted before. */
-  public List<GroupId> groups() throws IOException {
-    return DiskFiles.list(root.resolve(GROUPS)).stream()
+  public List<RaftGroupId> groups() throws IOException {
+    return MetaserverLocalFiles.list(root.resolve(GROUPS)).stream()
         .map(path -> path.getFileName().toString())
         .filter(name -> name.matches("\\d+"))
-        .map(name -> new GroupId(Integer.parseInt(name)))
+        .map(name -> new RaftGroupId(Integer.parseInt(name)))
         .toList();
   }
 

@@ -37,7 +37,7 @@ public record MetaServerConfig(
     long blockCacheBytes,
     long writeBufferBytes,
     RaftSettings raft,
-    AccessConfig access) {
+    ClusterKeyConfig access) {
 
   public static final int DATA_GROUPS_DEFAULT = 3;
   public static final long BLOCK_CACHE_BYTES_DEFAULT = 256L << 20;

@@ -1,15 +1,15 @@
 package io.curvefs.metaserver.node;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.raft.GroupMetrics;
-import io.curvefs.metaserver.raft.RaftGroup;
-import io.curvefs.metaserver.raft.ReplicaPosition;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupMetrics;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.KeepOpenRequest;
@@ -63,7 +63,7 @@ public final class ServerMetrics implements AutoCloseable {
   private boolean closed;
 
   /** Gauges of the groups that are hosted here. */
-  private final Map<GroupId, List<Gauge>> hosted = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, List<Gauge>> hosted = new ConcurrentHashMap<>();
 
   public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
@@ -96,13 +96,13 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   /** Creates the metrics of a group that is about to be hosted on this server. */
-  public GroupMetrics group(GroupId group) {
+  public RaftGroupMetrics group(RaftGroupId group) {
     String tag = group.toString();
     Map<LogEntry.BodyCase, Counter> entries = new ConcurrentHashMap<>();
     Timer commits = LatencyTimers.timer(registry, "curvefs.raft.commits", "group", tag);
     Timer applies = LatencyTimers.timer(registry, "curvefs.raft.applies", "group", tag);
     Timer logWrites = LatencyTimers.timer(registry, "curvefs.raft.log.writes", "group", tag);
-    return new GroupMetrics() {
+    return new RaftGroupMetrics() {
       @Override
       public void applied(LogEntry.BodyCase kind) {
         entries
@@ -129,32 +129,32 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   /** Registers the gauges of a hosted group. */
-  public void registerGroup(RaftGroup<?> group) {
+  public void registerGroup(RaftGroupReplica<?> group) {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
     gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
-    position("curvefs.raft.term", group, ReplicaPosition::term);
-    position("curvefs.raft.last.index", group, ReplicaPosition::lastIndex);
-    position("curvefs.raft.committed.index", group, ReplicaPosition::committedIndex);
-    position("curvefs.raft.applied.index", group, ReplicaPosition::appliedIndex);
+    position("curvefs.raft.term", group, ReplicaRaftProgress::term);
+    position("curvefs.raft.last.index", group, ReplicaRaftProgress::lastIndex);
+    position("curvefs.raft.committed.index", group, ReplicaRaftProgress::committedIndex);
+    position("curvefs.raft.applied.index", group, ReplicaRaftProgress::appliedIndex);
     gauge("curvefs.raft.log.bytes", group.id(), group::logBytes);
-    store("curvefs.store.file.bytes", group, StateStore.SizeStats::fileBytes);
-    store("curvefs.store.memory.bytes", group, StateStore.SizeStats::memoryBytes);
-    store("curvefs.store.rows", group, StateStore.SizeStats::rows);
+    store("curvefs.store.file.bytes", group, ReplicaRowStore.SizeStats::fileBytes);
+    store("curvefs.store.memory.bytes", group, ReplicaRowStore.SizeStats::memoryBytes);
+    store("curvefs.store.rows", group, ReplicaRowStore.SizeStats::rows);
   }
 
   /**
    * Registers the gauges of a hosted data group. Leader-only values are 0 on followers, so that the
    * sum over all servers is correct.
    */
-  public void registerGroup(DataGroup group, Supplier<GroupLoad> load) {
+  public void registerGroup(MetadataRaftGroup group, Supplier<GroupLoad> load) {
     registerGroup(group.raft());
     gauge("curvefs.group.inodes", group.id(), () -> load.get().getInodes());
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
     gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
     gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
-    space("total", group, SpaceRows.HeldBlockGroupRow::usableBlocks);
-    space("used", group, SpaceRows.HeldBlockGroupRow::fileBlocks);
-    space("reserved", group, SpaceRows.HeldBlockGroupRow::sessionBlocks);
+    space("total", group, VolumeSpaceRows.HeldBlockGroupRow::usableBlocks);
+    space("used", group, VolumeSpaceRows.HeldBlockGroupRow::fileBlocks);
+    space("reserved", group, VolumeSpaceRows.HeldBlockGroupRow::sessionBlocks);
     space("quarantined", group, held -> held.group().getQuarantined());
     gauge(
         "curvefs.group.open.files",
@@ -167,20 +167,24 @@ public final class ServerMetrics implements AutoCloseable {
 
   /** Registers a gauge of bytes in the group's block groups, across all file systems. */
   private void space(
-      String what, DataGroup group, ToLongFunction<SpaceRows.HeldBlockGroupRow> blocks) {
+      String what,
+      MetadataRaftGroup group,
+      ToLongFunction<VolumeSpaceRows.HeldBlockGroupRow> blocks) {
     LongSupplier bytes =
         () ->
             group.leadership() == null
                 ? 0
                 : VolumeLayout.BLOCK_BYTES
-                    * SpaceRows.ofAllFileSystems(group.rows()).stream().mapToLong(blocks).sum();
+                    * VolumeSpaceRows.ofAllFileSystems(group.rows()).stream()
+                        .mapToLong(blocks)
+                        .sum();
     gauge(
         "curvefs.space." + what + ".bytes",
         group.id(),
         new CachedGauge(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
   }
 
-  private static LongSupplier rows(DataGroup group, byte[] prefix) {
+  private static LongSupplier rows(MetadataRaftGroup group, byte[] prefix) {
     return new CachedGauge(
         () ->
             group.leadership() == null
@@ -190,15 +194,17 @@ public final class ServerMetrics implements AutoCloseable {
         System::nanoTime);
   }
 
-  private void position(String name, RaftGroup<?> group, ToLongFunction<ReplicaPosition> value) {
+  private void position(
+      String name, RaftGroupReplica<?> group, ToLongFunction<ReplicaRaftProgress> value) {
     gauge(name, group.id(), () -> value.applyAsLong(group.position()));
   }
 
-  private void store(String name, RaftGroup<?> group, ToLongFunction<StateStore.SizeStats> value) {
+  private void store(
+      String name, RaftGroupReplica<?> group, ToLongFunction<ReplicaRowStore.SizeStats> value) {
     gauge(name, group.id(), () -> value.applyAsLong(group.storeStats()));
   }
 
-  private void gauge(String name, GroupId group, LongSupplier value) {
+  private void gauge(String name, RaftGroupId group, LongSupplier value) {
     List<Gauge> ofGroup = hosted.computeIfAbsent(group, absent -> new CopyOnWriteArrayList<>());
     ofGroup.add(
         gauge(name, Tags.of("group", group.toString()), () -> hosted.get(group) == ofGroup, value));
@@ -214,7 +220,7 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   /** Removes the gauges of a group that is about to be closed. Waits for reads in progress. */
-  public void unregisterGroup(GroupId group) {
+  public void unregisterGroup(RaftGroupId group) {
     reading.writeLock().lock();
     try {
       List<Gauge> ofGroup = hosted.remove(group);

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.state.BlockRanges;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
@@ -31,24 +31,24 @@ final class CommitBlocksOperation {
 
   private CommitBlocksOperation() {}
 
-  static MutationPlan plan(CommitBlocks commit, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(CommitBlocks commit, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(commit.getInode());
     Inode inode = OperationChecks.requireFileOnVolumes(context, id);
     if (commit.hasBasedOn() && commit.getBasedOn() != inode.getDataVersion()) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.EFBIG);
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
     List<BlockRange> ranges = ranges(commit);
-    if (ranges.size() > EXTENTS_MAX || BlockRanges.overlap(ranges)) {
-      throw new StatusException(
+    if (ranges.size() > EXTENTS_MAX || BlockRangeProtoConverter.overlap(ranges)) {
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "a block twice, or more than " + EXTENTS_MAX + " extents");
     }
     for (BlockRange range : ranges) {
       if (!context.isReserved(range)) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.NOT_RESERVED, "blocks " + range + " are not reserved by this session");
       }
     }
@@ -58,15 +58,15 @@ final class CommitBlocksOperation {
     return MutationPlan.of(id, Effect.newBuilder().setCommitBlocks(commit));
   }
 
-  private static void requireMovable(CommitBlocks commit, InodeId id, PlanningContext context)
-      throws StatusException {
+  private static void requireMovable(
+      CommitBlocks commit, InodeId id, MutationPlanningContext context) throws ErrorCodeException {
     if (!commit.hasBasedOn() || commit.getLength() > 0 || commit.hasMtime()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "a move is of one version, and changes neither length nor time");
     }
     for (ChunkBlocks chunk : commit.getChunksList()) {
       if (!context.hasBlocks(id, chunk)) {
-        throw new StatusException(ErrorCode.BAD_REQUEST, "a move fills no holes");
+        throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "a move fills no holes");
       }
     }
     OperationChecks.requireClosed(context, id);
@@ -76,7 +76,7 @@ final class CommitBlocksOperation {
    * Returns the blocks of all extents, after checking that the extents are sorted and within their
    * chunks.
    */
-  private static List<BlockRange> ranges(CommitBlocks commit) throws StatusException {
+  private static List<BlockRange> ranges(CommitBlocks commit) throws ErrorCodeException {
     List<BlockRange> ranges = new ArrayList<>();
     int lastIndex = -1;
     int end = 0;
@@ -92,7 +92,7 @@ final class CommitBlocksOperation {
         end = extent.getChunkBlock() + extent.getCount();
       }
       if (!ordered) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.BAD_REQUEST, "extents beyond their chunk or the one before");
       }
     }

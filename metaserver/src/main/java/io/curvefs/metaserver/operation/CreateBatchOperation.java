@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Effect;
@@ -32,8 +32,8 @@ final class CreateBatchOperation {
 
   private CreateBatchOperation() {}
 
-  static MutationPlan plan(CreateBatch batch, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(CreateBatch batch, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     requireBatchSize(batch.getEntriesCount());
     InodeId parentId = OperationChecks.id(batch.getParent());
     OperationChecks.requireLocal(context, parentId);
@@ -44,7 +44,7 @@ final class CreateBatchOperation {
       check(entry, onVolumes);
       if (!names.add(entry.getName())
           || (parent.getEntries() > 0 && context.hasEntry(parentId, entry.getName()))) {
-        throw new StatusException(ErrorCode.EEXIST);
+        throw new ErrorCodeException(ErrorCode.EEXIST);
       }
     }
 
@@ -64,29 +64,29 @@ final class CreateBatchOperation {
     return plan.build();
   }
 
-  static void requireBatchSize(int entries) throws StatusException {
+  static void requireBatchSize(int entries) throws ErrorCodeException {
     if (entries > ENTRIES_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "a batch has at most " + ENTRIES_MAX + " entries, not " + entries);
     }
   }
 
-  private static void check(NewEntry entry, boolean onVolumes) throws StatusException {
+  private static void check(NewEntry entry, boolean onVolumes) throws ErrorCodeException {
     Inode inode = entry.getInode();
     OperationChecks.requireValidName(entry.getName());
     CreateOperation.checkType(inode.getType(), inode.getSymlinkTarget());
     if (inode.getType() == FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "a batch cannot create directories");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "a batch cannot create directories");
     }
     if (inode.getLength() < 0 || inode.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.EFBIG);
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
     if (inode.hasExtras()) {
       SetAclOperation.check(rights(inode).build(), inode.getType());
     }
     XattrOperation.check(entry.getXattrsList(), List.of());
     if (entry.getChunksCount() > 0 && (onVolumes || inode.getType() != FileType.REGULAR)) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "only files in a bucket have extents");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "only files in a bucket have extents");
     }
     int previous = -1;
     for (IndexedChunk chunk : entry.getChunksList()) {
@@ -94,15 +94,15 @@ final class CreateBatchOperation {
           || chunk.getChunk().getExtentsCount() == 0
           || chunk.getChunk().getBlocksCount() > 0
           || chunk.getChunk().getNumber() != 0) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.BAD_REQUEST, "chunks must be in order and consist of extents");
       }
       previous = chunk.getIndex();
       long bytesLeft = inode.getLength() - (long) previous * ChunkLayout.CHUNK_BYTES;
       for (Extent extent : chunk.getChunk().getExtentsList()) {
-        CommitOperation.check(extent);
+        CommitObjectDataOperation.check(extent);
         if (extent.getChunkOffset() + extent.getLength() > bytesLeft) {
-          throw new StatusException(ErrorCode.BAD_REQUEST, "an extent reaches beyond its file");
+          throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "an extent reaches beyond its file");
         }
       }
     }
@@ -116,8 +116,8 @@ final class CreateBatchOperation {
   }
 
   private static void setAttributes(
-      MutationPlan.Builder plan, InodeId id, NewEntry directory, PlanningContext context)
-      throws StatusException {
+      MutationPlan.Builder plan, InodeId id, NewEntry directory, MutationPlanningContext context)
+      throws ErrorCodeException {
     if (directory.getXattrsCount() > 0) {
       XattrOperation.check(directory.getXattrsList(), context.xattrNames(id));
     }

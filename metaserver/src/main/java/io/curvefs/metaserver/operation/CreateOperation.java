@@ -2,9 +2,9 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.state.InodeVersions;
+import io.curvefs.metaserver.state.InodeVersionCalculator;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.Effect;
@@ -30,14 +30,14 @@ final class CreateOperation {
 
   private CreateOperation() {}
 
-  static MutationPlan plan(Create create, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(Create create, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     OperationChecks.requireValidName(create.getName());
     checkType(create.getType(), create.getSymlinkTarget());
     InodeId parentId = OperationChecks.id(create.getParent());
     Inode parent = OperationChecks.directory(context, parentId);
     if (context.dentry(parentId, create.getName()) != null) {
-      throw new StatusException(ErrorCode.EEXIST);
+      throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     boolean directory = create.getType() == FileType.DIRECTORY;
     int partition = directory ? context.choosePartition() : parentId.partition();
@@ -61,24 +61,25 @@ final class CreateOperation {
         .build();
   }
 
-  static void checkType(FileType type, ByteString symlinkTarget) throws StatusException {
+  static void checkType(FileType type, ByteString symlinkTarget) throws ErrorCodeException {
     switch (type) {
       case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
         // no further checks
       }
       case SYMLINK -> {
         if (symlinkTarget.isEmpty()) {
-          throw new StatusException(ErrorCode.ENOENT);
+          throw new ErrorCodeException(ErrorCode.ENOENT);
         }
         if (symlinkTarget.size() > TARGET_BYTES_MAX) {
-          throw new StatusException(ErrorCode.ENAMETOOLONG);
+          throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
         }
       }
-      case FILE_TYPE_UNKNOWN, UNRECOGNIZED -> throw new StatusException(ErrorCode.EINVAL);
+      case FILE_TYPE_UNKNOWN, UNRECOGNIZED -> throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 
-  private static Inode inode(Create create, Inode parent, long id, PlanningContext context) {
+  private static Inode inode(
+      Create create, Inode parent, long id, MutationPlanningContext context) {
     boolean directory = create.getType() == FileType.DIRECTORY;
     boolean inheritsGroup = (parent.getMode() & SET_GROUP_ID) != 0;
     int mode = create.getMode() & PERMISSION_BITS;
@@ -96,7 +97,7 @@ final class CreateOperation {
             .setCtime(context.time())
             .setRdev(create.getRdev())
             .setSymlinkTarget(create.getSymlinkTarget())
-            .setVersion(InodeVersions.next(0, context.era()))
+            .setVersion(InodeVersionCalculator.next(0, context.era()))
             .setBorn(context.era());
     if (directory) {
       inode.setParent(create.getParent());
@@ -105,7 +106,7 @@ final class CreateOperation {
       inode.setPoolSet(parent.getPoolSet());
     }
     if (create.getType() == FileType.REGULAR) {
-      inode.setDataVersion(InodeVersions.baseOfEra(context.era()));
+      inode.setDataVersion(InodeVersionCalculator.baseOfEra(context.era()));
     }
     inherit(inode, parent.getExtras(), create.getMasked());
     return inode.build();

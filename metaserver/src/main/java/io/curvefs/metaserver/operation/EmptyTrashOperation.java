@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 
@@ -11,9 +11,9 @@ final class EmptyTrashOperation {
 
   private EmptyTrashOperation() {}
 
-  static MutationPlan plan(EmptyTrash empty) throws StatusException {
+  static MutationPlan plan(EmptyTrash empty) throws ErrorCodeException {
     if (empty.getInodesCount() > INODES_MAX) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
     }
     for (long inode : empty.getInodesList()) {
       OperationChecks.id(inode);

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
@@ -21,7 +21,7 @@ final class InodeRemovalEffects {
   }
 
   /** Returns the effect that removes one link of a file, possibly the last. */
-  Effect.Builder ofFile(PlanningContext context) throws StatusException {
+  Effect.Builder ofFile(MutationPlanningContext context) throws ErrorCodeException {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);
     Trashed trash = context.trash(parent, name);
     if (trash != null) {
@@ -31,7 +31,7 @@ final class InodeRemovalEffects {
   }
 
   /** Returns the effect that removes a directory, which must be empty. */
-  Effect.Builder ofDirectory(PlanningContext context) throws StatusException {
+  Effect.Builder ofDirectory(MutationPlanningContext context) throws ErrorCodeException {
     RemoveDirectory.Builder remove = RemoveDirectory.newBuilder().setInode(inode.value());
     Trashed trash = context.trash(parent, name);
     if (trash != null) {

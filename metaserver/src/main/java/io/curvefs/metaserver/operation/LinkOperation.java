@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
@@ -21,24 +21,24 @@ final class LinkOperation {
 
   private LinkOperation() {}
 
-  static MutationPlan plan(Link link, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(Link link, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     OperationChecks.requireValidName(link.getName());
     InodeId parent = OperationChecks.id(link.getParent());
     InodeId id = OperationChecks.id(link.getInode());
     Inode directory = OperationChecks.directory(context, parent);
     Inode inode = OperationChecks.inode(context, id);
     if (inode.getType() == FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.EPERM);
+      throw new ErrorCodeException(ErrorCode.EPERM);
     }
     if (context.dentry(parent, link.getName()) != null) {
-      throw new StatusException(ErrorCode.EEXIST);
+      throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     if (inode.getNlink() == 0) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     if (inode.getNlink() >= LINKS_MAX) {
-      throw new StatusException(ErrorCode.EMLINK);
+      throw new ErrorCodeException(ErrorCode.EMLINK);
     }
     return MutationPlan.builder()
         .step(

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.MutateRequest;
 
 /** Dispatches a mutation request to the operation that plans it. */
@@ -11,10 +11,10 @@ public final class MutationPlanner {
   /**
    * Plans a request.
    *
-   * @throws StatusException with the errno of the operation
+   * @throws ErrorCodeException with the errno of the operation
    */
-  public static MutationPlan plan(MutateRequest request, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  public static MutationPlan plan(MutateRequest request, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     return switch (request.getKindCase()) {
       case CREATE -> CreateOperation.plan(request.getCreate(), context);
       case CREATE_BATCH -> CreateBatchOperation.plan(request.getCreateBatch(), context);
@@ -26,32 +26,33 @@ public final class MutationPlanner {
       case RENAME_TO_NEW -> RenameOperation.plan(request.getRenameToNew(), false, context);
       case EXCHANGE -> RenameOperation.exchange(request.getExchange(), context);
       case SET_LOCK ->
-          LockOperation.plan(request.getSetLock(), request.getTarget().getSession(), context);
+          FileLockOperation.plan(request.getSetLock(), request.getTarget().getSession(), context);
       case RECLAIM_LOCKS ->
-          LockOperation.plan(request.getReclaimLocks(), request.getTarget().getSession(), context);
+          FileLockOperation.plan(
+              request.getReclaimLocks(), request.getTarget().getSession(), context);
       case SET_RIGHTS -> SetAclOperation.plan(request.getSetRights(), context);
       case PROMISE -> FallocateOperation.plan(request.getPromise(), context);
       case SHARE_CHUNKS -> ShareChunksOperation.plan(request.getShareChunks(), context);
       case SHARE_FILES -> ShareChunksOperation.plan(request.getShareFiles(), context);
       case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
       case RECOUNT -> QuotaOperation.plan(request.getRecount(), context);
-      case COMPACT -> CompactOperation.plan(request.getCompact(), context);
+      case COMPACT -> CompactChunkOperation.plan(request.getCompact(), context);
       case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), context);
       case COMMIT ->
           SetAttributesOperation.withAttributes(
-              request, CommitOperation.plan(request.getCommit(), context));
+              request, CommitObjectDataOperation.plan(request.getCommit(), context));
       case SET_XATTR -> XattrOperation.plan(request.getSetXattr(), context);
       case REMOVE_XATTR -> XattrOperation.plan(request.getRemoveXattr(), context);
-      case RESERVE -> ReserveOperation.plan(request.getReserve(), context);
+      case RESERVE -> ReserveBlocksOperation.plan(request.getReserve(), context);
       case COMMIT_BLOCKS ->
           SetAttributesOperation.withAttributes(
               request, CommitBlocksOperation.plan(request.getCommitBlocks(), context));
       case RETURN_BLOCKS -> ReturnBlocksOperation.plan(request.getReturnBlocks(), context);
       case PUNCH_HOLE -> PunchHoleOperation.plan(request.getPunchHole(), context);
-      case RESTORE -> RestoreOperation.plan(request.getRestore(), context);
+      case RESTORE -> RestoreFromTrashOperation.plan(request.getRestore(), context);
       case EMPTY_TRASH -> EmptyTrashOperation.plan(request.getEmptyTrash());
       case KIND_NOT_SET ->
-          throw new StatusException(
+          throw new ErrorCodeException(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the operation");
     };
   }

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.proto.Dentry;
@@ -24,33 +24,33 @@ final class OperationChecks {
   private OperationChecks() {}
 
   /** Validates a directory entry name, which may contain any bytes except '/' and NUL. */
-  static void requireValidName(ByteString name) throws StatusException {
+  static void requireValidName(ByteString name) throws ErrorCodeException {
     if (name.size() > NAME_BYTES_MAX) {
-      throw new StatusException(ErrorCode.ENAMETOOLONG);
+      throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
     }
     boolean dots = name.equals(DOT) || name.equals(DOT_DOT);
     if (name.isEmpty() || dots) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     for (int i = 0; i < name.size(); i++) {
       if (name.byteAt(i) == '/' || name.byteAt(i) == 0) {
-        throw new StatusException(ErrorCode.EINVAL);
+        throw new ErrorCodeException(ErrorCode.EINVAL);
       }
     }
   }
 
-  static InodeId id(long value) throws StatusException {
+  static InodeId id(long value) throws ErrorCodeException {
     if (value <= 0) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "not an inode id: " + value);
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "not an inode id: " + value);
     }
     return new InodeId(value);
   }
 
-  static Inode inode(PlanningContext context, InodeId id)
-      throws StatusException, CannotPlanYetException {
+  static Inode inode(MutationPlanningContext context, InodeId id)
+      throws ErrorCodeException, CannotPlanYetException {
     Inode inode = context.inode(id);
     if (inode == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return inode;
   }
@@ -61,9 +61,9 @@ final class OperationChecks {
    *
    * @param born the creation era of the expected file
    */
-  static void requireSameFile(Inode inode, int born) throws StatusException {
+  static void requireSameFile(Inode inode, int born) throws ErrorCodeException {
     if (inode.getBorn() != born) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.ENOENT,
           "inode "
               + inode.getId()
@@ -72,30 +72,30 @@ final class OperationChecks {
   }
 
   /** Requires an inode of this group, for effects that cannot be part of a transaction. */
-  static void requireLocal(PlanningContext context, InodeId id) throws StatusException {
+  static void requireLocal(MutationPlanningContext context, InodeId id) throws ErrorCodeException {
     if (!context.isLocal(id.partition())) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "inode " + id + " is in another group");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "inode " + id + " is in another group");
     }
   }
 
   /** Requires a regular file whose data is in the object store. */
-  static void requireFileInBucket(PlanningContext context, InodeId id)
-      throws StatusException, CannotPlanYetException {
+  static void requireFileInBucket(MutationPlanningContext context, InodeId id)
+      throws ErrorCodeException, CannotPlanYetException {
     if (context.volumes() != null) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     if (inode(context, id).getType() != FileType.REGULAR) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 
   /** Returns the inode, which must be a regular file whose data is on volumes. */
-  static Inode requireFileOnVolumes(PlanningContext context, InodeId id)
-      throws StatusException, CannotPlanYetException {
+  static Inode requireFileOnVolumes(MutationPlanningContext context, InodeId id)
+      throws ErrorCodeException, CannotPlanYetException {
     volumes(context);
     Inode inode = inode(context, id);
     if (inode.getType() != FileType.REGULAR) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     return inode;
   }
@@ -104,11 +104,11 @@ final class OperationChecks {
    * Requires a closed file, so that its blocks can be moved: a concurrent in-place write would be
    * lost.
    *
-   * @throws StatusException EBUSY if any session may have the file open
+   * @throws ErrorCodeException EBUSY if any session may have the file open
    */
-  static void requireClosed(PlanningContext context, InodeId id) throws StatusException {
+  static void requireClosed(MutationPlanningContext context, InodeId id) throws ErrorCodeException {
     if (context.mayBeOpen(id)) {
-      throw new StatusException(ErrorCode.EBUSY, "inode " + id + " may be open");
+      throw new ErrorCodeException(ErrorCode.EBUSY, "inode " + id + " may be open");
     }
   }
 
@@ -119,30 +119,30 @@ final class OperationChecks {
     }
   }
 
-  static VolumeStorage volumes(PlanningContext context) throws StatusException {
+  static VolumeStorage volumes(MutationPlanningContext context) throws ErrorCodeException {
     VolumeStorage volumes = context.volumes();
     if (volumes == null) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "files of this file system are in an object store");
     }
     return volumes;
   }
 
   /** Returns the block range, rejecting one that is not valid on any volume. */
-  static BlockRange blocks(long address, int count) throws StatusException {
+  static BlockRange blocks(long address, int count) throws ErrorCodeException {
     try {
       return new BlockRange(address, count);
     } catch (IllegalArgumentException e) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
     }
   }
 
   /** Validates journal block ranges: each needs a writer and ordered bounds. */
-  static void requireValidJournalBlocks(List<StagedBlocks> staged) throws StatusException {
+  static void requireValidJournalBlocks(List<StagedBlocks> staged) throws ErrorCodeException {
     for (StagedBlocks blocks : staged) {
       boolean ordered = blocks.getFirst() >= 0 && blocks.getFirst() <= blocks.getLast();
       if (blocks.getWriter() == 0 || blocks.getLast() <= 0 || !ordered) {
-        throw new StatusException(ErrorCode.BAD_REQUEST, "not blocks of a journal");
+        throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "not blocks of a journal");
       }
     }
   }
@@ -150,29 +150,29 @@ final class OperationChecks {
   /**
    * Returns the inode, which must be a directory that has not been removed.
    *
-   * @throws StatusException ESTALE if it was removed, so that a client with a cached name repeats
-   *     the lookup
+   * @throws ErrorCodeException ESTALE if it was removed, so that a client with a cached name
+   *     repeats the lookup
    */
-  static Inode directory(PlanningContext context, InodeId id)
-      throws StatusException, CannotPlanYetException {
+  static Inode directory(MutationPlanningContext context, InodeId id)
+      throws ErrorCodeException, CannotPlanYetException {
     Inode inode = context.inode(id);
     if (inode == null) {
-      throw new StatusException(ErrorCode.ESTALE);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     if (inode.getType() != FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     if (inode.getNlink() == 0) { // in the trash
-      throw new StatusException(ErrorCode.ESTALE);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     return inode;
   }
 
-  static Dentry dentry(PlanningContext context, InodeId parent, ByteString name)
-      throws StatusException, CannotPlanYetException {
+  static Dentry dentry(MutationPlanningContext context, InodeId parent, ByteString name)
+      throws ErrorCodeException, CannotPlanYetException {
     Dentry dentry = context.dentry(parent, name);
     if (dentry == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return dentry;
   }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.proto.Effect;
@@ -16,19 +16,19 @@ final class PunchHoleOperation {
 
   private PunchHoleOperation() {}
 
-  static MutationPlan plan(PunchHole punch, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(PunchHole punch, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(punch.getInode());
     Inode inode = OperationChecks.requireFileOnVolumes(context, id);
     if (punch.hasBasedOn() && punch.getBasedOn() != inode.getDataVersion()) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     OperationChecks.requireTruncationSlot(inode);
     if (punch.getFirstBlock() < 0
         || punch.getCount() <= 0
         || punch.getFirstBlock() >= BLOCKS_MAX
         || punch.getCount() > BLOCKS_MAX - punch.getFirstBlock()) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     PunchHole.Builder bounded =
         punch.toBuilder().setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);

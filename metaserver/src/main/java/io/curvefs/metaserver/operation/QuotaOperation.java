@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
@@ -17,18 +17,18 @@ import java.util.List;
 final class QuotaOperation {
   private QuotaOperation() {}
 
-  static MutationPlan plan(SetQuota set, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(SetQuota set, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getDirectory());
     OperationChecks.directory(context, id);
     if (set.getQuota().getBytesMax() < 0 || set.getQuota().getInodesMax() < 0) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     return MutationPlan.of(id, Effect.newBuilder().setSetQuota(set));
   }
 
-  static MutationPlan plan(Recount recount, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(Recount recount, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(recount.getDirectory());
     OperationChecks.directory(context, id);
     return MutationPlan.of(id, Effect.newBuilder().setRecount(recount.toBuilder().clearNumber()));

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -14,13 +14,13 @@ import io.curvefs.proto.RemoveDir;
 final class RemoveDirOperation {
   private RemoveDirOperation() {}
 
-  static MutationPlan plan(RemoveDir remove, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(RemoveDir remove, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId parent = OperationChecks.id(remove.getParent());
     OperationChecks.directory(context, parent);
     Dentry dentry = OperationChecks.dentry(context, parent, remove.getName());
     if (dentry.getType() != FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     MutationPlan.Builder plan = MutationPlan.builder();
     addSteps(plan, parent, remove.getName(), dentry, context);
@@ -33,11 +33,11 @@ final class RemoveDirOperation {
       InodeId parent,
       ByteString name,
       Dentry dentry,
-      PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+      MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId child = OperationChecks.id(dentry.getChild());
     if (OperationChecks.inode(context, child).getEntries() != 0) {
-      throw new StatusException(ErrorCode.ENOTEMPTY);
+      throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
     }
     plan.step(child, new InodeRemovalEffects(child, parent, name).ofDirectory(context))
         .step(

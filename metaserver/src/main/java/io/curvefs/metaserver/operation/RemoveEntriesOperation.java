@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
@@ -16,10 +16,10 @@ final class RemoveEntriesOperation {
 
   private RemoveEntriesOperation() {}
 
-  static MutationPlan plan(RemoveEntries remove, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(RemoveEntries remove, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     if (remove.getEntriesCount() > ENTRIES_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "a batch has at most " + ENTRIES_MAX + " entries");
     }
     InodeId parent = OperationChecks.id(remove.getParent());
@@ -29,7 +29,7 @@ final class RemoveEntriesOperation {
     for (RemoveEntries.Entry entry : remove.getEntriesList()) {
       ByteString name = entry.getName();
       if (!names.add(name)) {
-        throw new StatusException(ErrorCode.BAD_REQUEST, "a name occurs twice in the batch");
+        throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "a name occurs twice in the batch");
       }
       Dentry dentry = context.dentry(parent, name);
       if (dentry == null || dentry.getChild() != entry.getChild()) {

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Dentry;
@@ -31,8 +31,8 @@ final class RenameOperation {
    * @param mayReplace whether the new name may already exist; false behaves like renameat2(2) with
    *     RENAME_NOREPLACE
    */
-  static MutationPlan plan(Rename rename, boolean mayReplace, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(Rename rename, boolean mayReplace, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     OperationChecks.requireValidName(rename.getNewName());
     InodeId from = OperationChecks.id(rename.getParent());
     InodeId to = OperationChecks.id(rename.getNewParent());
@@ -42,7 +42,7 @@ final class RenameOperation {
     Inode targetDirectory = OperationChecks.directory(context, to);
     Dentry target = context.dentry(to, rename.getNewName());
     if (target != null && !mayReplace) {
-      throw new StatusException(ErrorCode.EEXIST);
+      throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     if (target != null && target.getChild() == moved.getChild()) {
       return MutationPlan.noOp(child, from); // two hard links to the same file: both remain
@@ -81,8 +81,8 @@ final class RenameOperation {
    * renameat2(2) with RENAME_EXCHANGE. Atomic: neither name is ever missing, and the two never
    * refer to the same inode.
    */
-  static MutationPlan exchange(Rename rename, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan exchange(Rename rename, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId from = OperationChecks.id(rename.getParent());
     InodeId to = OperationChecks.id(rename.getNewParent());
     Inode here = OperationChecks.directory(context, from);
@@ -107,8 +107,9 @@ final class RenameOperation {
    * Checks that the move creates no cycle. Returns false if the check requires the rename lock and
    * it is not held.
    */
-  private static boolean mayMove(PlanningContext context, Dentry moved, InodeId from, InodeId to)
-      throws StatusException, CannotPlanYetException {
+  private static boolean mayMove(
+      MutationPlanningContext context, Dentry moved, InodeId from, InodeId to)
+      throws ErrorCodeException, CannotPlanYetException {
     if (moved.getType() != FileType.DIRECTORY || from.equals(to)) {
       return true;
     }
@@ -181,28 +182,30 @@ final class RenameOperation {
     QuotaOperation.inheritQuotas(plan, child, from, to);
   }
 
-  private static void checkReplaceable(PlanningContext context, boolean directory, Dentry target)
-      throws StatusException, CannotPlanYetException {
+  private static void checkReplaceable(
+      MutationPlanningContext context, boolean directory, Dentry target)
+      throws ErrorCodeException, CannotPlanYetException {
     boolean targetDirectory = target.getType() == FileType.DIRECTORY;
     if (directory && !targetDirectory) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     if (!directory && targetDirectory) {
-      throw new StatusException(ErrorCode.EISDIR);
+      throw new ErrorCodeException(ErrorCode.EISDIR);
     }
     if (targetDirectory
         && OperationChecks.inode(context, OperationChecks.id(target.getChild())).getEntries()
             != 0) {
-      throw new StatusException(ErrorCode.ENOTEMPTY);
+      throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
     }
   }
 
-  private static void checkNotBelow(PlanningContext context, InodeId moved, InodeId newParent)
-      throws StatusException, CannotPlanYetException {
+  private static void checkNotBelow(
+      MutationPlanningContext context, InodeId moved, InodeId newParent)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId at = newParent;
     for (int depth = 0; !at.equals(InodeId.ROOT); depth++) {
       if (at.equals(moved)) {
-        throw new StatusException(ErrorCode.EINVAL);
+        throw new ErrorCodeException(ErrorCode.EINVAL);
       }
       if (depth == DEPTH_MAX) {
         throw new IllegalStateException("no path from directory " + newParent + " to the root");

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.ReturnBlocks;
@@ -12,10 +12,11 @@ final class ReturnBlocksOperation {
 
   private ReturnBlocksOperation() {}
 
-  static MutationPlan plan(ReturnBlocks giveBack, PlanningContext context) throws StatusException {
+  static MutationPlan plan(ReturnBlocks giveBack, MutationPlanningContext context)
+      throws ErrorCodeException {
     OperationChecks.volumes(context);
     if (giveBack.getRangesCount() > RANGES_MAX) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + RANGES_MAX + " ranges");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + RANGES_MAX + " ranges");
     }
     for (BlockRange range : giveBack.getRangesList()) {
       OperationChecks.blocks(range.getAddress(), range.getCount());

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Effect;
@@ -20,24 +20,24 @@ final class SetAclOperation {
 
   private SetAclOperation() {}
 
-  static MutationPlan plan(SetRights set, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(SetRights set, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getInode());
     check(set, OperationChecks.inode(context, id).getType());
     return MutationPlan.of(id, Effect.newBuilder().setSetRights(set));
   }
 
-  static void check(SetRights set, FileType type) throws StatusException {
+  static void check(SetRights set, FileType type) throws ErrorCodeException {
     for (ByteString acl : List.of(set.getAcl(), set.getDefaultAcl())) {
       if (!acl.isEmpty()) {
         Acl.checked(acl);
       }
     }
     if (!set.getDefaultAcl().isEmpty() && type != FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.EACCES);
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
     if (set.getCapability().size() > CAPABILITY_BYTES_MAX) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 }

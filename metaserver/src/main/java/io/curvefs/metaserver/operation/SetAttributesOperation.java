@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.proto.Effect;
@@ -19,29 +19,29 @@ import io.curvefs.slice.ChunkLayout;
 final class SetAttributesOperation {
   private SetAttributesOperation() {}
 
-  static MutationPlan plan(SetAttributes set, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(SetAttributes set, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getInode());
     Inode inode = OperationChecks.inode(context, id);
     if (inode.hasTrashed() && !context.mayBeOpen(id)) { // reached through a stale cached name
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     if (set.hasBorn()) {
       OperationChecks.requireSameFile(inode, set.getBorn());
     }
     if (set.hasBasedOn() && set.getBasedOn() != inode.getDataVersion()) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     SetAttributes.Builder bounded = set.toBuilder().clearExtentsMax();
     if (set.hasLength()) {
       if (inode.getType() == FileType.DIRECTORY) {
-        throw new StatusException(ErrorCode.EISDIR);
+        throw new ErrorCodeException(ErrorCode.EISDIR);
       }
       if (inode.getType() != FileType.REGULAR || set.getLength() < 0) {
-        throw new StatusException(ErrorCode.EINVAL);
+        throw new ErrorCodeException(ErrorCode.EINVAL);
       }
       if (set.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-        throw new StatusException(ErrorCode.EFBIG);
+        throw new ErrorCodeException(ErrorCode.EFBIG);
       }
       OperationChecks.requireTruncationSlot(inode);
       bounded.setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);
@@ -58,25 +58,26 @@ final class SetAttributesOperation {
    * timestamps take precedence.
    */
   static MutationPlan withAttributes(MutateRequest request, MutationPlan commit)
-      throws StatusException {
+      throws ErrorCodeException {
     if (!request.hasAttributes()) {
       return commit;
     }
     SetAttributes set = request.getAttributes();
     InodeId id = OperationChecks.id(set.getInode());
     if (!id.equals(commit.replyInode()) || set.hasLength() || set.hasPoolSet()) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "these attributes do not go with a commit");
+      throw new ErrorCodeException(
+          ErrorCode.BAD_REQUEST, "these attributes do not go with a commit");
     }
     return commit.withFirstStep(
         new MutationPlan.PartitionEffect(
             id.partition(), Effect.newBuilder().setSetAttributes(set).build()));
   }
 
-  private static void checkPoolSet(String poolSet, Inode inode, PlanningContext context)
-      throws StatusException {
+  private static void checkPoolSet(String poolSet, Inode inode, MutationPlanningContext context)
+      throws ErrorCodeException {
     VolumeStorage volumes = context.volumes();
     if (volumes == null) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     boolean known =
         poolSet.isEmpty()
@@ -86,7 +87,7 @@ final class SetAttributesOperation {
         inode.getType() == FileType.DIRECTORY
             || (inode.getType() == FileType.REGULAR && inode.getAllocated() == 0);
     if (!known || !mayChange) {
-      throw new StatusException(ErrorCode.EINVAL);
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.ShareChunks;
@@ -16,17 +16,18 @@ final class ShareChunksOperation {
 
   private ShareChunksOperation() {}
 
-  static MutationPlan plan(ShareChunks share, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(ShareChunks share, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(share.getInode());
     OperationChecks.requireFileInBucket(context, id);
     return MutationPlan.of(id, effect(share.toBuilder().clearIfExists().build()));
   }
 
   /** Plans the first step of cloning a batch of files. */
-  static MutationPlan plan(ShareFiles share, PlanningContext context) throws StatusException {
+  static MutationPlan plan(ShareFiles share, MutationPlanningContext context)
+      throws ErrorCodeException {
     if (context.volumes() != null) {
-      throw new StatusException(ErrorCode.EOPNOTSUPP);
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     CreateBatchOperation.requireBatchSize(share.getFilesCount());
     MutationPlan.Builder plan = MutationPlan.builder();
@@ -38,9 +39,9 @@ final class ShareChunksOperation {
     return plan.build();
   }
 
-  private static Effect.Builder effect(ShareChunks share) throws StatusException {
+  private static Effect.Builder effect(ShareChunks share) throws ErrorCodeException {
     if (share.getIndexesCount() > CHUNKS_MAX) {
-      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + CHUNKS_MAX + " chunks");
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + CHUNKS_MAX + " chunks");
     }
     return Effect.newBuilder().setShareChunks(share);
   }

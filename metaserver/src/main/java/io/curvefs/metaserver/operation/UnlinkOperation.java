@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -14,13 +14,13 @@ import io.curvefs.proto.Unlink;
 final class UnlinkOperation {
   private UnlinkOperation() {}
 
-  static MutationPlan plan(Unlink unlink, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(Unlink unlink, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     InodeId parent = OperationChecks.id(unlink.getParent());
     OperationChecks.directory(context, parent);
     Dentry dentry = OperationChecks.dentry(context, parent, unlink.getName());
     if (dentry.getType() == FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.EISDIR);
+      throw new ErrorCodeException(ErrorCode.EISDIR);
     }
     MutationPlan.Builder plan = MutationPlan.builder();
     addSteps(plan, parent, unlink.getName(), dentry, context);
@@ -33,8 +33,8 @@ final class UnlinkOperation {
       InodeId parent,
       ByteString name,
       Dentry dentry,
-      PlanningContext context)
-      throws StatusException {
+      MutationPlanningContext context)
+      throws ErrorCodeException {
     InodeId child = OperationChecks.id(dentry.getChild());
     plan.step(
             parent,

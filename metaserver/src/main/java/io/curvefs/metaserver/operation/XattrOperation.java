@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.Effect;
@@ -24,31 +24,31 @@ final class XattrOperation {
 
   private XattrOperation() {}
 
-  static MutationPlan plan(SetXattr set, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(SetXattr set, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     check(set.getName(), set.getValue());
     InodeId id = OperationChecks.id(set.getInode());
     OperationChecks.inode(context, id);
     boolean exists = context.hasXattr(id, set.getName());
     if (exists && set.getMustBeNew()) {
-      throw new StatusException(ErrorCode.EEXIST);
+      throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     if (!exists && set.getMustExist()) {
-      throw new StatusException(ErrorCode.ENODATA);
+      throw new ErrorCodeException(ErrorCode.ENODATA);
     }
     if (!exists && !fits(set.getName(), context.xattrNames(id))) {
-      throw new StatusException(ErrorCode.ENOSPC); // listxattr could not return them all
+      throw new ErrorCodeException(ErrorCode.ENOSPC); // listxattr could not return them all
     }
     return MutationPlan.of(id, Effect.newBuilder().setSetXattr(set));
   }
 
-  static MutationPlan plan(RemoveXattr remove, PlanningContext context)
-      throws StatusException, CannotPlanYetException {
+  static MutationPlan plan(RemoveXattr remove, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     checkName(remove.getName());
     InodeId id = OperationChecks.id(remove.getInode());
     OperationChecks.inode(context, id);
     if (!context.hasXattr(id, remove.getName())) {
-      throw new StatusException(ErrorCode.ENODATA);
+      throw new ErrorCodeException(ErrorCode.ENODATA);
     }
     return MutationPlan.of(id, Effect.newBuilder().setRemoveXattr(remove));
   }
@@ -63,29 +63,29 @@ final class XattrOperation {
   }
 
   /** Validates xattrs that are set together on an inode that has the given names. */
-  static void check(List<Xattr> xattrs, List<ByteString> existing) throws StatusException {
+  static void check(List<Xattr> xattrs, List<ByteString> existing) throws ErrorCodeException {
     List<ByteString> names = new ArrayList<>(existing);
     for (Xattr xattr : xattrs) {
       check(xattr.getName(), xattr.getValue());
       if (!names.contains(xattr.getName())) {
         if (!fits(xattr.getName(), names)) {
-          throw new StatusException(ErrorCode.ENOSPC);
+          throw new ErrorCodeException(ErrorCode.ENOSPC);
         }
         names.add(xattr.getName());
       }
     }
   }
 
-  private static void check(ByteString name, ByteString value) throws StatusException {
+  private static void check(ByteString name, ByteString value) throws ErrorCodeException {
     checkName(name);
     if (value.size() > VALUE_BYTES_MAX) {
-      throw new StatusException(ErrorCode.E2BIG);
+      throw new ErrorCodeException(ErrorCode.E2BIG);
     }
   }
 
-  private static void checkName(ByteString name) throws StatusException {
+  private static void checkName(ByteString name) throws ErrorCodeException {
     if (name.isEmpty() || name.size() > NAME_BYTES_MAX) {
-      throw new StatusException(ErrorCode.ERANGE);
+      throw new ErrorCodeException(ErrorCode.ERANGE);
     }
   }
 }

@@ -13,11 +13,11 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.metaserver.store.StoreFailedException;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.rpc.NotLeaderException;
@@ -44,12 +44,12 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   /** Directory of a snapshot that holds the store's files. */
   private static final String STATE = "state";
 
-  private final GroupId group;
+  private final RaftGroupId group;
   private final LogEntryApplier<O> replica;
-  private final StateStore store;
+  private final ReplicaRowStore store;
   private final int flushEntries;
   private final SnapshotThreshold snapshotThreshold;
-  private final GroupMetrics metrics;
+  private final RaftGroupMetrics metrics;
   private final Consumer<String> fatal;
 
   /** The latest term in which this server led or followed. */
@@ -97,13 +97,13 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    * @param hasOthers whether the group has other members; used until a configuration is committed
    */
   GroupStateMachine(
-      GroupId group,
+      RaftGroupId group,
       LogEntryApplier<O> replica,
-      StateStore store,
+      ReplicaRowStore store,
       boolean hasOthers,
       int flushEntries,
       SnapshotThreshold snapshotThreshold,
-      GroupMetrics metrics,
+      RaftGroupMetrics metrics,
       Consumer<String> fatal) {
     this.fatal = fatal;
     this.group = group;
@@ -118,7 +118,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   }
 
   /** The index of the last entry whose rows are in a store. */
-  static long storedIndex(StateStore store) {
+  static long storedIndex(ReplicaRowStore store) {
     byte[] stored = store.get(RowKeys.appliedIndex());
     return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
   }
@@ -229,7 +229,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       }
     } catch (RuntimeException | IOException e) {
       log.error("group {} stops on this server: entry {} cannot be applied", group, last + 1, e);
-      badEntry = !(e instanceof StoreFailedException);
+      badEntry = !(e instanceof RowStoreFailedException);
       // Other members will apply the entry, so a retry on the next leader gets the outcome.
       NotLeaderException elsewhere = new NotLeaderException(null);
       if (failing != null) {
@@ -285,7 +285,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   }
 
   /** Writes the rows of a store into a snapshot. */
-  static void save(StateStore store, SnapshotWriter writer) throws IOException {
+  static void save(ReplicaRowStore store, SnapshotWriter writer) throws IOException {
     for (String file : store.checkpoint(Path.of(writer.getPath(), STATE))) {
       if (!writer.addFile(STATE + "/" + file)) {
         throw new IOException("cannot add " + file + " to the snapshot");

@@ -7,7 +7,7 @@ import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.io.ProtoBufFile;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
-import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -30,7 +30,7 @@ public final class InitialSnapshotWriter {
    * @param term the term of the last included entry
    * @param members the members' Raft addresses
    */
-  public static void write(Path directory, StateStore rows, long term, List<HostPort> members)
+  public static void write(Path directory, ReplicaRowStore rows, long term, List<HostPort> members)
       throws IOException {
     Path snapshots = directory.resolve(RaftHost.SNAPSHOT);
     Path vote = directory.resolve(RaftHost.VOTE);

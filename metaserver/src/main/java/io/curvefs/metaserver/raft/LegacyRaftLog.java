@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.raft;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -46,20 +46,21 @@ final class LegacyRaftLog implements AutoCloseable {
    *
    * @return the log's number in that store
    */
-  static int copy(Path directory, GroupId group, SharedRaftLogStore store) throws IOException {
+  static int copy(Path directory, RaftGroupId group, SharedRaftLogStore store) throws IOException {
     try (LegacyRaftLog former = new LegacyRaftLog(directory)) {
       return former.copy(group, store);
     } catch (RocksDBException e) {
-      throw new LostLogException(
+      throw new RaftLogLostException(
           "cannot read the Raft log " + directory + ": " + e.getMessage(), e);
     }
   }
 
-  private int copy(GroupId group, SharedRaftLogStore store) throws RocksDBException, IOException {
+  private int copy(RaftGroupId group, SharedRaftLogStore store)
+      throws RocksDBException, IOException {
     Set<Long> configurations = configurations();
     try (RocksIterator entries = db.newIterator(families.get(0))) {
       long first = first(entries);
-      int number = store.create(new LogHeader(group, first));
+      int number = store.create(new RaftLogHeader(group, first));
       List<SharedRaftLogStore.Entry> batch = new ArrayList<>();
       int bytes = 0;
       for (entries.seek(key(first)); entries.isValid(); entries.next()) {

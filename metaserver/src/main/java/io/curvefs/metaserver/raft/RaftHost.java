@@ -9,11 +9,11 @@ import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReadOnlyOption;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
-import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.MetaserverLocalFiles;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.proto.Closure;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
@@ -90,7 +90,7 @@ public final class RaftHost implements AutoCloseable {
   private final RaftAddresses addresses;
   private final RaftPeerAuthenticator guard;
   private final String cluster;
-  private final StoreResources resources;
+  private final SharedRocksDbMemory resources;
   private final RaftSettings settings;
   private final SharedRaftLogStore logStore;
   private final RpcServer rpcServer;
@@ -127,7 +127,7 @@ public final class RaftHost implements AutoCloseable {
       RaftPeerAuthenticator guard,
       String cluster,
       Path logs,
-      StoreResources resources,
+      SharedRocksDbMemory resources,
       RaftSettings settings,
       Consumer<String> fatal)
       throws IOException {
@@ -182,12 +182,12 @@ public final class RaftHost implements AutoCloseable {
    * @param initialMembers the members' Raft names, used only if the directory is empty; if there
    *     are none, the replica neither votes nor leads until the group's leader adds it as a member
    */
-  public <O> RaftGroup<O> startGroup(
-      GroupId id,
+  public <O> RaftGroupReplica<O> startGroup(
+      RaftGroupId id,
       Path directory,
       List<HostPort> initialMembers,
       LogEntryApplier<O> replica,
-      GroupMetrics metrics)
+      RaftGroupMetrics metrics)
       throws IOException {
     Files.createDirectories(directory);
     List<HostPort> members = firstMembers(directory, initialMembers);
@@ -197,8 +197,8 @@ public final class RaftHost implements AutoCloseable {
     }
     boolean hasOthers = joining || members.size() > 1;
     AtomicBoolean loggedOthers = new AtomicBoolean(hasOthers);
-    StateStore store =
-        StateStore.open(
+    ReplicaRowStore store =
+        ReplicaRowStore.open(
             directory.resolve(STATE),
             resources,
             damage -> {
@@ -232,11 +232,11 @@ public final class RaftHost implements AutoCloseable {
         logs.watch(
             logStore.directory().toString(),
             () -> (machine.hasOthers() || loggedOthers.get()) && machine.isLeader());
-    GroupLog log;
+    RaftGroupLogStorage log;
     try {
       boolean hasRows = GroupStateMachine.storedIndex(store) > 0;
       log =
-          new GroupLog(
+          new RaftGroupLogStorage(
               logStore,
               new RaftLogLinkFile(id, directory.resolve(LOG), logStore).resolve(hasRows),
               metrics,
@@ -245,7 +245,7 @@ public final class RaftHost implements AutoCloseable {
     } catch (IOException e) {
       logs.unwatch(watched);
       store.close();
-      if (e instanceof LostLogException) {
+      if (e instanceof RaftLogLostException) {
         throw new IOException(e.getMessage() + "; " + rebuildAdvice(directory), e);
       }
       throw e;
@@ -283,7 +283,7 @@ public final class RaftHost implements AutoCloseable {
               + rebuildAdvice(directory),
           e);
     }
-    return new RaftGroup<>(
+    return new RaftGroupReplica<>(
         id,
         name,
         machine,
@@ -304,7 +304,7 @@ public final class RaftHost implements AutoCloseable {
     if (!initialMembers.isEmpty() && !Files.exists(directory.resolve(STATE))) {
       Path next = directory.resolve(MEMBERS + ".new");
       Files.write(next, initialMembers.stream().map(HostPort::toString).toList());
-      DiskFiles.publish(next, file);
+      MetaserverLocalFiles.publish(next, file);
     }
     return initialMembers;
   }
@@ -322,7 +322,7 @@ public final class RaftHost implements AutoCloseable {
    * Deletes the log of a group that was removed from this server. Call it after deleting the
    * group's directory.
    */
-  public void deleteLog(GroupId group) throws IOException {
+  public void deleteLog(RaftGroupId group) throws IOException {
     for (int number : logStore.logsOf(group)) {
       logStore.delete(number);
     }

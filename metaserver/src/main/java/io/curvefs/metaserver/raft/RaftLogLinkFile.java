@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.raft;
 
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
  *
  * @param directory the link's directory, which does not exist at the group's first start
  */
-record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) {
+record RaftLogLinkFile(RaftGroupId group, Path directory, SharedRaftLogStore store) {
   private static final Logger log = LoggerFactory.getLogger(RaftLogLinkFile.class);
   private static final String FILE = "CURRENT";
   private static final Pattern CONTENT = Pattern.compile("log (\\d+) .*\n");
@@ -40,16 +40,16 @@ record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) 
     String content = read();
     if (content == null) {
       if (hasRows) {
-        throw new LostLogException(
+        throw new RaftLogLostException(
             "group " + group + " has data, but its log " + directory + " is missing");
       }
       return createLog();
     }
     Matcher link = CONTENT.matcher(content);
     int number = link.matches() ? Integer.parseInt(link.group(1)) : migrate();
-    LogHeader head = store.head(number);
+    RaftLogHeader head = store.head(number);
     if (head == null || !head.group().equals(group)) {
-      throw new LostLogException(
+      throw new RaftLogLostException(
           "%s refers to log %s, which is not in %s: restore both from the same backup"
               .formatted(directory, number, store.directory()));
     }
@@ -68,7 +68,7 @@ record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) 
     for (int number : others.subList(0, Math.max(0, others.size() - 1))) {
       store.delete(number);
     }
-    int number = store.create(new LogHeader(group, 1));
+    int number = store.create(new RaftLogHeader(group, 1));
     write(number);
     return number;
   }
@@ -82,7 +82,7 @@ record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) 
       int number = LegacyRaftLog.copy(directory, group, store);
       write(number);
       return number;
-    } catch (LostLogException e) {
+    } catch (RaftLogLostException e) {
       throw e;
     } catch (IOException e) {
       throw new IOException(
@@ -99,8 +99,8 @@ record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) 
     Files.createDirectories(directory);
     Path next = directory.resolve(FILE + ".new");
     Files.writeString(next, content(number));
-    DiskFiles.publish(next, directory.resolve(FILE));
-    DiskFiles.force(directory.resolveSibling("."));
+    MetaserverLocalFiles.publish(next, directory.resolve(FILE));
+    MetaserverLocalFiles.force(directory.resolveSibling("."));
   }
 
   /**
@@ -113,7 +113,7 @@ record RaftLogLinkFile(GroupId group, Path directory, SharedRaftLogStore store) 
 
   /** Deletes the leftover files of a migrated log. */
   private void deleteLegacyFiles() throws IOException {
-    for (Path file : DiskFiles.list(directory)) {
+    for (Path file : MetaserverLocalFiles.list(directory)) {
       if (!file.endsWith(FILE)) {
         Files.delete(file);
       }

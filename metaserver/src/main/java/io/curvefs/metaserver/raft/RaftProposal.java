@@ -4,7 +4,7 @@ import com.alipay.sofa.jraft.Closure;
 import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.error.RaftError;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.util.concurrent.CompletableFuture;
@@ -56,7 +56,7 @@ final class RaftProposal<O> implements Closure {
     RaftError error = status.getRaftError();
     if (error == RaftError.EBUSY) {
       fail(
-          new StatusException(
+          new ErrorCodeException(
               ErrorCode.BUSY, "the group's queue is full, or a leader transfer is in progress"));
     } else {
       fail(new NotLeaderException(null));

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.raft;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -87,7 +87,7 @@ final class SharedRaftLogStore implements AutoCloseable {
   private final ReentrantReadWriteLock closing = new ReentrantReadWriteLock();
 
   private boolean closed;
-  private final NavigableMap<Integer, LogHeader> heads = new ConcurrentSkipListMap<>();
+  private final NavigableMap<Integer, RaftLogHeader> heads = new ConcurrentSkipListMap<>();
 
   /**
    * The highest log number created, even if that log was deleted: the deletion of its files may
@@ -126,7 +126,7 @@ final class SharedRaftLogStore implements AutoCloseable {
   static SharedRaftLogStore open(Path directory) throws IOException {
     Files.createDirectories(directory);
     SstPartitionerFixedPrefixFactory files =
-        new SstPartitionerFixedPrefixFactory(LogKeys.KIND_BYTES);
+        new SstPartitionerFixedPrefixFactory(RaftLogKeys.KIND_BYTES);
     Options options =
         new Options()
             .setCreateIfMissing(true)
@@ -139,8 +139,8 @@ final class SharedRaftLogStore implements AutoCloseable {
             .setAllowConcurrentMemtableWrite(false)
             .setEnableWriteThreadAdaptiveYield(false) // an fsync takes too long to spin for
             .setCompressionType(CompressionType.LZ4_COMPRESSION)
-            .setKeepLogFileNum(StoreResources.LOG_FILES_KEPT)
-            .setMaxLogFileSize(StoreResources.LOG_FILE_BYTES_MAX);
+            .setKeepLogFileNum(SharedRocksDbMemory.LOG_FILES_KEPT)
+            .setMaxLogFileSize(SharedRocksDbMemory.LOG_FILE_BYTES_MAX);
     try {
       RocksDB db = RocksDB.open(options, directory.toString());
       SharedRaftLogStore store = new SharedRaftLogStore(directory, options, files, db);
@@ -160,22 +160,22 @@ final class SharedRaftLogStore implements AutoCloseable {
   }
 
   private void load() throws IOException, RocksDBException {
-    byte[] format = db.get(LogKeys.format());
+    byte[] format = db.get(RaftLogKeys.format());
     if (format == null) {
-      db.put(synced, LogKeys.format(), FORMAT);
+      db.put(synced, RaftLogKeys.format(), FORMAT);
     } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH)
         .noneMatch(known -> Arrays.equals(format, known))) {
       throw new IOException(
           "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
     }
     try (RocksIterator rows = db.newIterator(reading)) {
-      rows.seek(LogKeys.head(1));
+      rows.seek(RaftLogKeys.head(1));
       while (rows.isValid()) {
-        int number = LogKeys.log(rows.key());
-        if (Arrays.equals(rows.key(), LogKeys.head(number))) {
-          heads.put(number, LogHeader.parse(rows.value()));
+        int number = RaftLogKeys.log(rows.key());
+        if (Arrays.equals(rows.key(), RaftLogKeys.head(number))) {
+          heads.put(number, RaftLogHeader.parse(rows.value()));
         }
-        rows.seek(LogKeys.end(number));
+        rows.seek(RaftLogKeys.end(number));
       }
       rows.status();
     }
@@ -191,8 +191,8 @@ final class SharedRaftLogStore implements AutoCloseable {
     byte[] format = authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS;
     use(
         open -> {
-          if (Arrays.compare(open.get(LogKeys.format()), format) < 0) {
-            open.put(synced, LogKeys.format(), format);
+          if (Arrays.compare(open.get(RaftLogKeys.format()), format) < 0) {
+            open.put(synced, RaftLogKeys.format(), format);
           }
           return true;
         });
@@ -240,21 +240,21 @@ final class SharedRaftLogStore implements AutoCloseable {
    *
    * @return its number, which no other log has had during this instance's lifetime
    */
-  synchronized int create(LogHeader head) throws IOException {
+  synchronized int create(RaftLogHeader head) throws IOException {
     int number = Math.max(newest, heads.isEmpty() ? 0 : heads.lastKey()) + 1;
     newest = number;
-    write(batch -> batch.put(LogKeys.head(number), head.bytes()));
+    write(batch -> batch.put(RaftLogKeys.head(number), head.bytes()));
     heads.put(number, head);
     return number;
   }
 
   /** Returns the log's header, or null if there is no such log. */
-  @Nullable LogHeader head(int number) {
+  @Nullable RaftLogHeader head(int number) {
     return heads.get(number);
   }
 
   /** Returns the numbers of a group's logs in creation order. */
-  List<Integer> logsOf(GroupId group) {
+  List<Integer> logsOf(RaftGroupId group) {
     return heads.entrySet().stream()
         .filter(head -> head.getValue().group().equals(group))
         .map(Map.Entry::getKey)
@@ -262,25 +262,25 @@ final class SharedRaftLogStore implements AutoCloseable {
   }
 
   void delete(int number) throws IOException {
-    write(batch -> batch.deleteRange(LogKeys.head(number), LogKeys.end(number)));
+    write(batch -> batch.deleteRange(RaftLogKeys.head(number), RaftLogKeys.end(number)));
     heads.remove(number);
-    sweep(LogKeys.head(number), LogKeys.end(number));
+    sweep(RaftLogKeys.head(number), RaftLogKeys.end(number));
   }
 
   void append(int number, List<Entry> entries) throws IOException {
     write(
         batch -> {
           for (Entry entry : entries) {
-            batch.put(LogKeys.entry(number, entry.index), entry.content);
+            batch.put(RaftLogKeys.entry(number, entry.index), entry.content);
             if (entry.isConfiguration) {
-              batch.put(LogKeys.configuration(number, entry.index), NOTHING);
+              batch.put(RaftLogKeys.configuration(number, entry.index), NOTHING);
             }
           }
         });
   }
 
   byte @Nullable [] read(int number, long index) throws IOException {
-    return use(open -> open.get(reading, LogKeys.entry(number, index)));
+    return use(open -> open.get(reading, RaftLogKeys.entry(number, index)));
   }
 
   /** Returns the index of the last entry, or 0 if the log is empty. */
@@ -288,11 +288,11 @@ final class SharedRaftLogStore implements AutoCloseable {
     return use(
         open -> {
           try (RocksIterator rows = open.newIterator(reading)) {
-            rows.seekForPrev(LogKeys.end(number));
+            rows.seekForPrev(RaftLogKeys.end(number));
             rows.status();
             return rows.isValid()
-                    && Arrays.compareUnsigned(rows.key(), LogKeys.entry(number, 0)) >= 0
-                ? LogKeys.index(rows.key())
+                    && Arrays.compareUnsigned(rows.key(), RaftLogKeys.entry(number, 0)) >= 0
+                ? RaftLogKeys.index(rows.key())
                 : 0L;
           }
         });
@@ -304,10 +304,10 @@ final class SharedRaftLogStore implements AutoCloseable {
         open -> {
           List<Long> indexes = new ArrayList<>();
           try (RocksIterator rows = open.newIterator(reading)) {
-            rows.seek(LogKeys.configuration(number, 0));
+            rows.seek(RaftLogKeys.configuration(number, 0));
             while (rows.isValid()
-                && Arrays.compareUnsigned(rows.key(), LogKeys.entry(number, 0)) < 0) {
-              indexes.add(LogKeys.index(rows.key()));
+                && Arrays.compareUnsigned(rows.key(), RaftLogKeys.entry(number, 0)) < 0) {
+              indexes.add(RaftLogKeys.index(rows.key()));
               rows.next();
             }
             rows.status();
@@ -320,24 +320,24 @@ final class SharedRaftLogStore implements AutoCloseable {
   void truncatePrefix(int number, long first) throws IOException {
     changeHead(number, first, 0, first);
     // Files with only removed entries are deleted immediately; compaction removes the rest.
-    sweep(LogKeys.entry(number, 0), LogKeys.entry(number, first));
+    sweep(RaftLogKeys.entry(number, 0), RaftLogKeys.entry(number, first));
   }
 
   /** Removes all entries. The log continues at the given index. */
   void clear(int number, long next) throws IOException {
     changeHead(number, next, 0, Long.MAX_VALUE);
-    sweep(LogKeys.entry(number, 0), LogKeys.end(number));
+    sweep(RaftLogKeys.entry(number, 0), RaftLogKeys.end(number));
   }
 
   private void changeHead(int number, long first, long from, long to) throws IOException {
-    LogHeader old = heads.get(number);
+    RaftLogHeader old = heads.get(number);
     if (old == null) {
       throw new IOException("the Raft logs in " + directory + " have no log " + number);
     }
-    LogHeader head = new LogHeader(old.group(), first);
+    RaftLogHeader head = new RaftLogHeader(old.group(), first);
     write(
         batch -> {
-          batch.put(LogKeys.head(number), head.bytes());
+          batch.put(RaftLogKeys.head(number), head.bytes());
           remove(batch, number, from, to);
         });
     heads.put(number, head);
@@ -350,8 +350,9 @@ final class SharedRaftLogStore implements AutoCloseable {
 
   private static void remove(WriteBatch batch, int number, long from, long to)
       throws RocksDBException {
-    batch.deleteRange(LogKeys.entry(number, from), LogKeys.entry(number, to));
-    batch.deleteRange(LogKeys.configuration(number, from), LogKeys.configuration(number, to));
+    batch.deleteRange(RaftLogKeys.entry(number, from), RaftLogKeys.entry(number, to));
+    batch.deleteRange(
+        RaftLogKeys.configuration(number, from), RaftLogKeys.configuration(number, to));
   }
 
   private void sweep(byte[] from, byte[] to) {
@@ -373,8 +374,8 @@ final class SharedRaftLogStore implements AutoCloseable {
   long bytes(int number) throws IOException {
     return use(
         open -> {
-          try (Slice from = new Slice(LogKeys.head(number));
-              Slice to = new Slice(LogKeys.end(number))) {
+          try (Slice from = new Slice(RaftLogKeys.head(number));
+              Slice to = new Slice(RaftLogKeys.end(number))) {
             return open.getApproximateSizes(
                     List.of(new Range(from, to)),
                     SizeApproximationFlag.INCLUDE_FILES,

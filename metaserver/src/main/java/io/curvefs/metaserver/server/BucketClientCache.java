@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.metaserver.coordinator.BucketAccess;
+import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
@@ -9,7 +9,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -21,7 +21,8 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** Holds one lazily created object store client per file system. Thread-safe. */
-final class BucketClientCache implements ObjectStoreProvider, BucketAccess, AutoCloseable {
+final class BucketClientCache
+    implements ObjectStoreProvider, CoordinatorBucketClient, AutoCloseable {
   private static final int OBJECTS_PER_STEP = 1000;
 
   private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
@@ -36,7 +37,7 @@ final class BucketClientCache implements ObjectStoreProvider, BucketAccess, Auto
   }
 
   private static ObjectStore open(ObjectStoreConfig config) {
-    return S3ObjectStore.open(S3Location.of(config), S3Limits.DEFAULTS);
+    return S3ObjectStore.open(S3Location.of(config), S3ConnectionLimits.DEFAULTS);
   }
 
   @Override

@@ -5,7 +5,7 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
 import java.io.IOException;
@@ -21,8 +21,8 @@ import java.util.stream.Collectors;
  * @param location the bucket's location, for messages
  */
 record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore store) {
-  private static final S3Limits OLD_STORE =
-      S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));
+  private static final S3ConnectionLimits OLD_STORE =
+      S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));
   private static final int PAGE = 1000;
 
   /** Samples every nth of the 256 prefixes over which blocks are spread. */

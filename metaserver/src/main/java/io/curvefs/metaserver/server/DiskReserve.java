@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.server;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.MutateRequest;
 import java.io.IOException;
 import org.slf4j.Logger;
@@ -54,9 +54,10 @@ final class DiskReserve {
   /**
    * Checks that there is enough space for a change.
    *
-   * @throws StatusException ENOSPC if the change adds permanent rows and only the reserve is left
+   * @throws ErrorCodeException ENOSPC if the change adds permanent rows and only the reserve is
+   *     left
    */
-  void require(MutateRequest change) throws StatusException {
+  void require(MutateRequest change) throws ErrorCodeException {
     boolean adds =
         change.hasCreate()
             || change.hasLink()
@@ -65,7 +66,7 @@ final class DiskReserve {
             || change.hasCreateBatch()
             || change.hasShareFiles();
     if (adds && free < BYTES) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");
     }
   }

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.server;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.HostedGroups;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
@@ -27,9 +27,9 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
     implements GroupLeaderClient {
   @Override
   public CompletableFuture<ParticipateReply> send(
-      GroupId group, ParticipateRequest request, Deadline deadline) {
+      RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     ParticipateRequest addressed = request.toBuilder().setGroup(group.value()).build();
-    DataGroup here = hosted.find(group);
+    MetadataRaftGroup here = hosted.find(group);
     if (here == null || here.leadership() == null) {
       return callRemoteLeader(group, addressed, deadline);
     }
@@ -47,13 +47,13 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
    */
   private static boolean shouldRetryOnLeader(ParticipateRequest request, Throwable failure) {
     boolean isBusy =
-        failure instanceof StatusException refused && refused.errorCode() == ErrorCode.BUSY;
+        failure instanceof ErrorCodeException refused && refused.errorCode() == ErrorCode.BUSY;
     return failure instanceof NotLeaderException
         || (isBusy && (request.hasFinish() || request.hasStatus()));
   }
 
   private CompletableFuture<ParticipateReply> callRemoteLeader(
-      GroupId group, ParticipateRequest request, Deadline deadline) {
+      RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     return leaders.call(group, RpcMethod.PARTICIPATE, request, ParticipateReply.class, deadline);
   }
 }

@@ -1,16 +1,16 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.auth.ClusterKeyBootstrap;
 import io.curvefs.metaserver.auth.ClusterKeyStore;
 import io.curvefs.metaserver.auth.RequestAuthorizer;
 import io.curvefs.metaserver.backup.BackupService;
-import io.curvefs.metaserver.backup.RestoredDirectory;
-import io.curvefs.metaserver.coordinator.BalanceJobs;
+import io.curvefs.metaserver.backup.DataDirectoryRestorer;
+import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
 import io.curvefs.metaserver.coordinator.Coordinator;
+import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
-import io.curvefs.metaserver.coordinator.FileSystemJobs;
 import io.curvefs.metaserver.coordinator.GroupAdminClient;
 import io.curvefs.metaserver.coordinator.ReplicaMover;
 import io.curvefs.metaserver.coordinator.ServerDrainer;
@@ -30,12 +30,12 @@ import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftAddresses;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.NamespaceService;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
-import io.curvefs.metaserver.supply.SpaceAcquirer;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
@@ -45,7 +45,7 @@ import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SteerReply;
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
@@ -181,15 +181,16 @@ public final class MetaServer implements AutoCloseable {
     if (config.peers().size() == 2) {
       checkTwoServerCluster(isFormed);
     }
-    boolean coordinates = !directory.isJoining() || directory.has(GroupId.COORDINATOR);
+    boolean coordinates = !directory.isJoining() || directory.has(RaftGroupId.COORDINATOR);
     // or no longer has a replica
-    boolean lacksCoordinatorReplica = isFormed && !directory.has(GroupId.COORDINATOR);
+    boolean lacksCoordinatorReplica = isFormed && !directory.has(RaftGroupId.COORDINATOR);
     if (coordinates && lacksCoordinatorReplica && !servers.others(config.id().value()).isEmpty()) {
       rejoining.awaitCoordinator();
     }
 
-    StoreResources resources =
-        closeOnShutdown(new StoreResources(config.blockCacheBytes(), config.writeBufferBytes()));
+    SharedRocksDbMemory resources =
+        closeOnShutdown(
+            new SharedRocksDbMemory(config.blockCacheBytes(), config.writeBufferBytes()));
     RaftHost host =
         closeOnShutdown(
             new RaftHost(
@@ -215,9 +216,9 @@ public final class MetaServer implements AutoCloseable {
     if (coordinates) {
       hosted.ensure(
           // its leader supplies the members
-          GroupId.COORDINATOR, lacksCoordinatorReplica ? List.of() : raftPeers);
+          RaftGroupId.COORDINATOR, lacksCoordinatorReplica ? List.of() : raftPeers);
     }
-    for (GroupId known : directory.groups()) { // a non-empty log determines the members
+    for (RaftGroupId known : directory.groups()) { // a non-empty log determines the members
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
 
@@ -242,8 +243,8 @@ public final class MetaServer implements AutoCloseable {
             fatal);
     CoordinatorBlockGroupClient blockGroups = new CoordinatorBlockGroupClient(leaders);
     SpaceBorrower loans =
-        new SpaceBorrower(new SpaceLenderClient(map, groupPort), System::nanoTime);
-    SpaceAcquirer supply = new SpaceAcquirer(blockGroups, loans, System::nanoTime);
+        new SpaceBorrower(new RpcBlockLoanClient(map, groupPort), System::nanoTime);
+    BlockGroupAcquirer supply = new BlockGroupAcquirer(blockGroups, loans, System::nanoTime);
     ExecutorService checkers = closeOnShutdown(pool("space-check", 1));
     NamespaceService namespace =
         new NamespaceService(
@@ -257,9 +258,9 @@ public final class MetaServer implements AutoCloseable {
             timer);
 
     BucketClientCache buckets = closeOnShutdown(new BucketClientCache());
-    FileSystemJobs jobs =
+    CoordinatorJobRunner jobs =
         closeOnShutdown(
-            new FileSystemJobs(
+            new CoordinatorJobRunner(
                 coordinator,
                 groupPort,
                 buckets,
@@ -282,9 +283,9 @@ public final class MetaServer implements AutoCloseable {
                 System::nanoTime,
                 scheduler("moves", 1)));
     ServerDrainer leaving = new ServerDrainer(coordinator, moves);
-    BalanceJobs balance =
+    BalanceStepExecutor balance =
         closeOnShutdown(
-            new BalanceJobs(
+            new BalanceStepExecutor(
                 coordinator,
                 groupAdmin,
                 moves,
@@ -375,7 +376,7 @@ public final class MetaServer implements AutoCloseable {
     maintenance.start();
     heartbeats.start(closeOnShutdown(scheduler("beat", 1)));
     this.leadershipTransfer = leadershipTransfer;
-    FaultPoint.armed()
+    CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
   }
@@ -400,15 +401,15 @@ public final class MetaServer implements AutoCloseable {
     config
         .peers()
         .forEach((id, address) -> servers.put(id.value(), RaftNames.ofInitialServer(address)));
-    String cluster = RestoredDirectory.adopt(config.dataDirectory(), directory::group, servers);
+    String cluster = DataDirectoryRestorer.adopt(config.dataDirectory(), directory::group, servers);
     if (cluster != null) {
-      Optional<KeyMaterial> key = RestoredDirectory.key(config.dataDirectory());
+      Optional<KeyMaterial> key = DataDirectoryRestorer.key(config.dataDirectory());
       if (key.isPresent()) {
         keys.store(ClusterKeyStore.enforcedKey(key.get()));
       }
       directory.joined(cluster);
       directory.markUsed();
-      RestoredDirectory.finishAdoption(config.dataDirectory());
+      DataDirectoryRestorer.finishAdoption(config.dataDirectory());
       log.info("this metaserver is starting from a backup of cluster {}", cluster);
     }
   }
@@ -460,7 +461,7 @@ public final class MetaServer implements AutoCloseable {
    * @param lastResponder the server that last served this server's requests to the group
    */
   private static Optional<ServerInfo> leader(
-      @Nullable RaftGroup<?> group, KnownServers servers, Optional<HostPort> lastResponder) {
+      @Nullable RaftGroupReplica<?> group, KnownServers servers, Optional<HostPort> lastResponder) {
     return group == null
         ? lastResponder.map(MetaServer::at)
         : group

@@ -2,11 +2,11 @@ package io.curvefs.metaserver.server;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
@@ -48,12 +48,12 @@ import org.jspecify.annotations.Nullable;
  * @param readers the executor for requests that read many rows or files
  */
 record RequestDispatcher(
-    Function<GroupId, @Nullable DataGroup> groups,
+    Function<RaftGroupId, @Nullable MetadataRaftGroup> groups,
     NamespaceService namespace,
     CoordinatorService coordinator,
     BackupService backups,
     LeadershipTransfer handOver,
-    Function<GroupId, Optional<ServerInfo>> leaders,
+    Function<RaftGroupId, Optional<ServerInfo>> leaders,
     DiskReserve reserve,
     Function<HelloRequest, HelloReply> hello,
     Supplier<String> cluster,
@@ -81,7 +81,7 @@ record RequestDispatcher(
         MutateRequest mutate = (MutateRequest) request;
         try {
           reserve.require(mutate);
-        } catch (StatusException e) {
+        } catch (ErrorCodeException e) {
           yield CompletableFuture.failedFuture(e);
         }
         yield inGroup(mutate.getTarget(), group -> namespace.mutate(group, mutate, deadline));
@@ -99,17 +99,17 @@ record RequestDispatcher(
       case COORDINATE -> {
         CoordinateRequest coordinate = (CoordinateRequest) request;
         yield isForThisCluster(coordinate.getCluster())
-            ? withLeaderHint(GroupId.COORDINATOR, coordinator.handle(coordinate))
+            ? withLeaderHint(RaftGroupId.COORDINATOR, coordinator.handle(coordinate))
             : CompletableFuture.failedFuture(otherCluster());
       }
       case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
       case BACKUP -> {
         BackupRequest backup = (BackupRequest) request;
-        yield withLeaderHint(new GroupId(backup.getGroup()), backups.handle(backup));
+        yield withLeaderHint(new RaftGroupId(backup.getGroup()), backups.handle(backup));
       }
       case STEER -> {
         SteerRequest steer = (SteerRequest) request;
-        yield withLeaderHint(new GroupId(steer.getGroup()), handOver.handle(steer));
+        yield withLeaderHint(new RaftGroupId(steer.getGroup()), handOver.handle(steer));
       }
       case ENTER, KEY ->
           RpcErrors.failedWith(
@@ -136,9 +136,9 @@ record RequestDispatcher(
    * Uses BUSY because the expected cluster may return. Until then it counts as unavailable, and its
    * state is unknown.
    */
-  private StatusException otherCluster() {
+  private ErrorCodeException otherCluster() {
     HelloReply self = hello.apply(HelloRequest.getDefaultInstance());
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.BUSY,
         "a different cluster now responds at "
             + LeaderClient.address(self.getServer())
@@ -146,16 +146,16 @@ record RequestDispatcher(
   }
 
   private <T extends MessageLite> CompletableFuture<T> inGroup(
-      Target target, Function<DataGroup, CompletableFuture<T>> work) {
+      Target target, Function<MetadataRaftGroup, CompletableFuture<T>> work) {
     return isForThisCluster(target.getCluster())
         ? inGroup(target.getGroup(), work)
         : CompletableFuture.failedFuture(otherCluster());
   }
 
   private <T extends MessageLite> CompletableFuture<T> inGroup(
-      int number, Function<DataGroup, CompletableFuture<T>> work) {
-    GroupId id = new GroupId(number);
-    DataGroup group = groups.apply(id);
+      int number, Function<MetadataRaftGroup, CompletableFuture<T>> work) {
+    RaftGroupId id = new RaftGroupId(number);
+    MetadataRaftGroup group = groups.apply(id);
     if (group == null) {
       // The group has not started yet or has moved: the caller tries the other members.
       return CompletableFuture.failedFuture(new NotLeaderException(null));
@@ -172,7 +172,7 @@ record RequestDispatcher(
 
   /** Adds the leader's address, if known, to a not-leader error. */
   private <T extends MessageLite> CompletableFuture<T> withLeaderHint(
-      GroupId group, CompletableFuture<T> answer) {
+      RaftGroupId group, CompletableFuture<T> answer) {
     return answer.exceptionallyCompose(
         failure -> {
           Throwable cause = RpcErrors.unwrap(failure);

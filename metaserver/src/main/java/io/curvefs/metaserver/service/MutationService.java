@@ -1,27 +1,27 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
-import io.curvefs.metaserver.operation.CompactOperation;
+import io.curvefs.metaserver.operation.CompactChunkOperation;
 import io.curvefs.metaserver.operation.CrossGroupReadException;
 import io.curvefs.metaserver.operation.MutationPlan;
 import io.curvefs.metaserver.operation.MutationPlanner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
-import io.curvefs.metaserver.session.LeaseTable;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
-import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.metaserver.supply.ReclaimableSpace;
-import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.supply.BlockGroupAcquirer;
+import io.curvefs.metaserver.supply.ReclaimableSpaceChecker;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.LocalPlanningContext;
 import io.curvefs.metaserver.transaction.TransactionDriver;
@@ -56,15 +56,15 @@ final class MutationService {
   private static final int LOCKED_PAUSE_MICROS = 500;
 
   /** Empty lease information, for changes whose leases were all recalled beforehand. */
-  private static final LeaseTable.ChangeLeaseInfo NO_LEASE_INFO =
-      new LeaseTable.ChangeLeaseInfo(List.of(), 0, List.of());
+  private static final InodeLeaseTable.ChangeLeaseInfo NO_LEASE_INFO =
+      new InodeLeaseTable.ChangeLeaseInfo(List.of(), 0, List.of());
 
   private final PartitionPlacement placement;
   private final SessionAdmission admission;
   private final TransactionDriver transactions;
   private final Executor readers;
   private final Executor transactionThreads;
-  private final SpaceAcquirer supply;
+  private final BlockGroupAcquirer supply;
   private final ScheduledExecutorService timer;
 
   /**
@@ -80,7 +80,7 @@ final class MutationService {
       TransactionDriver transactions,
       Executor readers,
       Executor transactionThreads,
-      SpaceAcquirer supply,
+      BlockGroupAcquirer supply,
       ScheduledExecutorService timer) {
     this.placement = placement;
     this.admission = admission;
@@ -91,7 +91,8 @@ final class MutationService {
     this.timer = timer;
   }
 
-  CompletableFuture<MutateReply> handle(DataGroup group, MutateRequest request, Deadline deadline) {
+  CompletableFuture<MutateReply> handle(
+      MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
     if (request.getSlot() < 0 || request.getSlot() >= ReplyCache.PER_SESSION_MAX) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "no such slot: " + request.getSlot());
     }
@@ -100,7 +101,7 @@ final class MutationService {
 
   /** One in-flight request. */
   private final class InFlightMutation {
-    private final DataGroup group;
+    private final MetadataRaftGroup group;
     private final MutateRequest request;
     private final Deadline deadline;
     private final RequestId id;
@@ -121,7 +122,7 @@ final class MutationService {
      */
     private volatile boolean retriedAllocation;
 
-    InFlightMutation(DataGroup group, MutateRequest request, Deadline deadline) {
+    InFlightMutation(MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
       this.group = group;
       this.request = request;
       this.deadline = deadline;
@@ -151,7 +152,7 @@ final class MutationService {
           return conclude(leadership, answered);
         }
         if (request.hasCompact()) {
-          CompactOperation.requireUnchanged(
+          CompactChunkOperation.requireUnchanged(
               request.getCompact(), new NamespaceRows(group.rows(), fileSystem));
         }
         plan =
@@ -162,7 +163,7 @@ final class MutationService {
         if (plan.needsRenameLock() || !isLocal(plan)) {
           return acrossGroups(leadership);
         }
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         return reject(leadership, e);
       } catch (CrossGroupReadException e) {
         return acrossGroups(leadership);
@@ -171,7 +172,7 @@ final class MutationService {
       } catch (CannotPlanYetException e) {
         return retryLater();
       }
-      OpenFileTable.FileKey created = openBeforeOthersSeeIt(leadership, plan);
+      SessionOpenInodeTracker.FileKey created = openBeforeOthersSeeIt(leadership, plan);
       return group
           .propose(
               leadership,
@@ -203,12 +204,12 @@ final class MutationService {
       return effects;
     }
 
-    private boolean isLocal(MutationPlan plan) throws StatusException {
+    private boolean isLocal(MutationPlan plan) throws ErrorCodeException {
       for (MutationPlan.PartitionEffect step : plan.steps()) {
         if (step.partition() == MutationPlan.LOCAL_GROUP) {
           continue;
         }
-        GroupId home = placement.groupOf(fileSystem, step.partition());
+        RaftGroupId home = placement.groupOf(fileSystem, step.partition());
         if (!home.equals(group.id())) {
           return false;
         }
@@ -249,21 +250,22 @@ final class MutationService {
           .thenCompose(refusal -> reject(leadership, refusal));
     }
 
-    private StatusException noSpaceError(
+    private ErrorCodeException noSpaceError(
         LeaderState leadership, VolumePool pool, int blocks, SpaceBorrower.BorrowResult supplied) {
       if (supplied == SpaceBorrower.BorrowResult.SOON) {
-        return new StatusException(ErrorCode.SPACE_RESTS);
+        return new ErrorCodeException(ErrorCode.SPACE_RESTS);
       }
       boolean isHeldOpen;
-      try (StateStore.RowSnapshot now = group.raft().freezeRows()) {
-        ReclaimableSpace reclaimable = new ReclaimableSpace(now, leadership.opens(), pool);
+      try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+        ReclaimableSpaceChecker reclaimable =
+            new ReclaimableSpaceChecker(now, leadership.opens(), pool);
         boolean cameFree = !request.getReserve().getMoving() && reclaimable.hasFree(blocks);
         if (cameFree || reclaimable.hasPendingFrees() || reclaimable.isReserved()) {
-          return new StatusException(ErrorCode.SPACE_RESTS);
+          return new ErrorCodeException(ErrorCode.SPACE_RESTS);
         }
         isHeldOpen = supplied == SpaceBorrower.BorrowResult.HELD_OPEN || reclaimable.isHeldOpen();
       }
-      return new StatusException(
+      return new ErrorCodeException(
           isHeldOpen ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC,
           "no space left on the volumes of pool set '" + pool.poolSet() + "'");
     }
@@ -278,7 +280,7 @@ final class MutationService {
       return done.thenCompose(outcome -> conclude(leadership, outcome))
           .exceptionallyCompose(
               failure ->
-                  RpcErrors.unwrap(failure) instanceof StatusException refused
+                  RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
                           && refused.errorCode().isErrno()
                       ? reject(leadership, refused)
                       : CompletableFuture.failedFuture(failure));
@@ -287,10 +289,10 @@ final class MutationService {
     private void runAcrossGroups(LeaderState leadership, CompletableFuture<Outcome> done) {
       try {
         if (deadline.hasPassed()) { // the client has already retried
-          throw new StatusException(ErrorCode.BUSY, "the request timed out");
+          throw new ErrorCodeException(ErrorCode.BUSY, "the request timed out");
         }
         done.complete(transactions.run(group, leadership, request, id, deadline));
-      } catch (StatusException | NotLeaderException | RuntimeException e) {
+      } catch (ErrorCodeException | NotLeaderException | RuntimeException e) {
         done.completeExceptionally(e);
       }
     }
@@ -305,7 +307,7 @@ final class MutationService {
      * @param leaseInfo the lease information to return to the session if inodes have changed
      */
     private CompletableFuture<MutateReply> conclude(
-        LeaderState leadership, Outcome outcome, LeaseTable.ChangeLeaseInfo leaseInfo) {
+        LeaderState leadership, Outcome outcome, InodeLeaseTable.ChangeLeaseInfo leaseInfo) {
       return switch (outcome.getKind()) {
         case APPLIED, REPEATED -> {
           if (outcome.hasInode()) {
@@ -340,7 +342,8 @@ final class MutationService {
      * rows, and that the error was not caused by an earlier, already applied delivery of the same
      * request.
      */
-    private CompletableFuture<MutateReply> reject(LeaderState leadership, StatusException refusal) {
+    private CompletableFuture<MutateReply> reject(
+        LeaderState leadership, ErrorCodeException refusal) {
       return group
           .barrier(leadership)
           .thenCompose(
@@ -369,7 +372,7 @@ final class MutationService {
       return leadership.space().isScarce(pool, request.getReserve().getBlocks());
     }
 
-    private OpenFileTable.@Nullable FileKey openBeforeOthersSeeIt(
+    private SessionOpenInodeTracker.@Nullable FileKey openBeforeOthersSeeIt(
         LeaderState leadership, MutationPlan plan) {
       return plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
     }
@@ -381,7 +384,7 @@ final class MutationService {
      */
     private void closeUnlessApplied(
         LeaderState leadership,
-        OpenFileTable.@Nullable FileKey created,
+        SessionOpenInodeTracker.@Nullable FileKey created,
         @Nullable Outcome outcome) {
       if (created != null && (outcome == null || outcome.getKind() != Outcome.Kind.APPLIED)) {
         leadership.opens().close(created, session, request.getCreate().getOpenNumber());
@@ -392,13 +395,14 @@ final class MutationService {
      * Records the new file as open and returns it, or returns null if the request did not ask to
      * open it.
      */
-    private OpenFileTable.@Nullable FileKey openIfRequested(LeaderState leadership, Inode inode) {
+    private SessionOpenInodeTracker.@Nullable FileKey openIfRequested(
+        LeaderState leadership, Inode inode) {
       long number = request.getCreate().getOpenNumber();
       if (number == 0) {
         return null;
       }
-      OpenFileTable.FileKey file =
-          new OpenFileTable.FileKey(fileSystem, new InodeId(inode.getId()));
+      SessionOpenInodeTracker.FileKey file =
+          new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(inode.getId()));
       leadership.opens().open(file, session, number);
       return file;
     }
@@ -419,7 +423,8 @@ final class MutationService {
     return reply(outcome, NO_LEASE_INFO).build();
   }
 
-  private static MutateReply.Builder reply(Outcome outcome, LeaseTable.ChangeLeaseInfo leaseInfo) {
+  private static MutateReply.Builder reply(
+      Outcome outcome, InodeLeaseTable.ChangeLeaseInfo leaseInfo) {
     MutateReply.Builder reply = MutateReply.newBuilder();
     if (outcome.getKind() == Outcome.Kind.REPEATED) {
       reply.setChangedBefore(true);

@@ -2,23 +2,23 @@ package io.curvefs.metaserver.service;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PagedRowScanner;
 import io.curvefs.metaserver.state.QuotaRows;
 import io.curvefs.metaserver.state.TransactionLocks;
-import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.TrashRowReader;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
-import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
@@ -74,7 +74,8 @@ record NamespaceReadService(
   private static final int LOCKED_PAUSE_MICROS = 500;
   private static final int PARTITIONS_MAX = 100_000;
 
-  CompletableFuture<ReadReply> handle(DataGroup group, ReadRequest request, Deadline deadline) {
+  CompletableFuture<ReadReply> handle(
+      MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
     LeaderState leadership = group.leadership();
     if (leadership == null) {
       return CompletableFuture.failedFuture(new NotLeaderException(null));
@@ -106,7 +107,7 @@ record NamespaceReadService(
 
   /** Performs the read, retrying after a short pause while a transaction has locked the rows. */
   private CompletableFuture<ReadReply> attempt(
-      DataGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
     try {
       long readTimestamp = leadership.leases().readTimestamp();
       ReadReply reply = read(group, request);
@@ -115,13 +116,13 @@ record NamespaceReadService(
               group, leadership, deadline, () -> attempt(group, leadership, request, deadline))
           : CompletableFuture.completedFuture(
               ReadLeaseGranter.lease(leadership.leases(), request, readTimestamp, reply));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return RpcErrors.failed(e);
     }
   }
 
   private <T> CompletableFuture<T> retryLater(
-      DataGroup group,
+      MetadataRaftGroup group,
       LeaderState leadership,
       Deadline deadline,
       Supplier<CompletableFuture<T>> again) {
@@ -140,8 +141,8 @@ record NamespaceReadService(
    * Performs the read. Returns null if a transaction is about to change or create the requested
    * rows.
    */
-  private static @Nullable ReadReply read(DataGroup group, ReadRequest request)
-      throws StatusException {
+  private static @Nullable ReadReply read(MetadataRaftGroup group, ReadRequest request)
+      throws ErrorCodeException {
     int fileSystem = request.getTarget().getFileSystem();
     for (long inode : inodesOf(request)) {
       if (TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem, inode))) {
@@ -170,7 +171,7 @@ record NamespaceReadService(
       case GET_CHUNKS -> chunks(namespace, request.getGetChunks());
       case GET_FILES -> files(namespace, request.getGetFiles());
       case GET_CONTENTS -> {
-        try (StateStore.RowSnapshot rows = group.raft().freezeRowsForLookups()) {
+        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRowsForLookups()) {
           yield new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
         }
       }
@@ -178,7 +179,7 @@ record NamespaceReadService(
         InodeId id = existing(namespace, request.getGetXattr().getInode());
         byte[] value = namespace.xattr(id, request.getGetXattr().getName());
         if (value == null) {
-          throw new StatusException(ErrorCode.ENODATA);
+          throw new ErrorCodeException(ErrorCode.ENODATA);
         }
         yield ReadReply.newBuilder().setValue(ByteString.copyFrom(value)).build();
       }
@@ -194,24 +195,24 @@ record NamespaceReadService(
       case GET_QUOTAS -> QuotaRows.read(group.rows(), fileSystem, request.getGetQuotas());
       case GET_USAGE -> usage(group, fileSystem);
       case LIST_TRASH -> {
-        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
-          yield new TrashRows(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
+        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+          yield new TrashRowReader(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
         }
       }
       case SCAN_CHUNKS -> {
-        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
           yield PagedRowScanner.of(rows, fileSystem).chunks(request.getScanChunks());
         }
       }
       case FIND_NAMES -> {
-        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
           yield PagedRowScanner.of(rows, fileSystem).names(request.getFindNames());
         }
       }
       case GET_SHARED ->
           PagedRowScanner.of(group.rows(), fileSystem).shared(request.getGetShared());
       case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
-          throw new StatusException(
+          throw new ErrorCodeException(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the read request");
     };
   }
@@ -253,8 +254,8 @@ record NamespaceReadService(
   }
 
   private static @Nullable ReadReply lookup(
-      DataGroup group, NamespaceRows namespace, int fileSystem, Lookup lookup)
-      throws StatusException {
+      MetadataRaftGroup group, NamespaceRows namespace, int fileSystem, Lookup lookup)
+      throws ErrorCodeException {
     InodeId parent = new InodeId(lookup.getParent());
     byte[] name = lookup.getName().toByteArray();
     if (TransactionLocks.isHeld(group.rows(), RowKeys.dentry(fileSystem, parent.value(), name))) {
@@ -265,12 +266,12 @@ record NamespaceReadService(
       Inode directory = namespace.inode(parent);
       // its path may resolve to another directory by now
       if (directory == null || directory.getNlink() == 0) {
-        throw new StatusException(ErrorCode.ESTALE);
+        throw new ErrorCodeException(ErrorCode.ESTALE);
       }
       if (lookup.getMayBeAbsent() && directory.getType() == FileType.DIRECTORY) {
         return ReadReply.getDefaultInstance();
       }
-      throw new StatusException(
+      throw new ErrorCodeException(
           directory.getType() == FileType.DIRECTORY ? ErrorCode.ENOENT : ErrorCode.ENOTDIR);
     }
     if (TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem, dentry.getChild()))) {
@@ -296,14 +297,14 @@ record NamespaceReadService(
   }
 
   private static ReadReply list(NamespaceRows namespace, ListDirectory list)
-      throws StatusException {
+      throws ErrorCodeException {
     InodeId id = new InodeId(list.getInode());
     Inode directory = namespace.inode(id);
     if (directory == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     if (directory.getType() != FileType.DIRECTORY) {
-      throw new StatusException(ErrorCode.ENOTDIR);
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
     int limit = Math.max(1, Math.min(ENTRIES_MAX, list.getLimit()));
     List<DirectoryEntry> entries =
@@ -316,7 +317,8 @@ record NamespaceReadService(
         .build();
   }
 
-  private static ReadReply chunks(NamespaceRows namespace, GetChunks get) throws StatusException {
+  private static ReadReply chunks(NamespaceRows namespace, GetChunks get)
+      throws ErrorCodeException {
     int count = Math.max(1, Math.min(CHUNKS_MAX, get.getCount()));
     InodeWithChunks found =
         readConsistently(
@@ -324,14 +326,14 @@ record NamespaceReadService(
             new InodeId(get.getInode()),
             inode -> chunks(namespace, inode, get.getFirst(), count));
     if (found == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return ReadReply.newBuilder().addInodes(found.inode).addAllChunks(found.chunks).build();
   }
 
-  private static ReadReply files(NamespaceRows namespace, GetFiles get) throws StatusException {
+  private static ReadReply files(NamespaceRows namespace, GetFiles get) throws ErrorCodeException {
     if (get.getIdsCount() < 1 || get.getIdsCount() > FILES_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "1 to " + FILES_MAX + " files at once, not " + get.getIdsCount());
     }
     int count = Math.max(1, Math.min(CHUNKS_PER_FILE_MAX, get.getChunks()));
@@ -358,7 +360,7 @@ record NamespaceReadService(
     return reply.setIdsLookedAt(lookedAt).build();
   }
 
-  private static ReadReply usage(DataGroup group, int fileSystem) {
+  private static ReadReply usage(MetadataRaftGroup group, int fileSystem) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     for (Row row : group.rows().scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
       Partition partition = RowView.parse(row.value(), Partition.parser());
@@ -371,10 +373,10 @@ record NamespaceReadService(
     return reply.build();
   }
 
-  private static InodeId existing(NamespaceRows namespace, long id) throws StatusException {
+  private static InodeId existing(NamespaceRows namespace, long id) throws ErrorCodeException {
     InodeId inode = new InodeId(id);
     if (namespace.inode(inode) == null) {
-      throw new StatusException(ErrorCode.ENOENT);
+      throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     return inode;
   }
@@ -384,7 +386,7 @@ record NamespaceReadService(
    * opener.
    */
   private CompletableFuture<ReadReply> open(
-      DataGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
     SessionId session = new SessionId(request.getTarget().getSession());
     return admission
         .admit(group, leadership, session)
@@ -392,15 +394,15 @@ record NamespaceReadService(
   }
 
   private CompletableFuture<ReadReply> attemptOpen(
-      DataGroup group,
+      MetadataRaftGroup group,
       LeaderState leadership,
       SessionId session,
       ReadRequest request,
       Deadline deadline) {
     Open open = request.getOpen();
     int fileSystem = request.getTarget().getFileSystem();
-    OpenFileTable.FileKey file =
-        new OpenFileTable.FileKey(fileSystem, new InodeId(open.getInode()));
+    SessionOpenInodeTracker.FileKey file =
+        new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(open.getInode()));
     boolean heldAlready = leadership.opens().isOpenBy(file, session);
     if (!leadership.opens().open(file, session, open.getNumber())) {
       return retryLater(
@@ -435,7 +437,7 @@ record NamespaceReadService(
               // (/proc/self/fd).
               if (inode == null || (inode.getNlink() == 0 && !heldAlready)) {
                 undoOpen(leadership, file, session, open, heldAlready);
-                return CompletableFuture.failedFuture(new StatusException(ErrorCode.ENOENT));
+                return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.ENOENT));
               }
               return CompletableFuture.completedFuture(
                   ReadLeaseGranter.lease(
@@ -448,7 +450,7 @@ record NamespaceReadService(
 
   private static void undoOpen(
       LeaderState leadership,
-      OpenFileTable.FileKey file,
+      SessionOpenInodeTracker.FileKey file,
       SessionId session,
       Open open,
       boolean heldAlready) {

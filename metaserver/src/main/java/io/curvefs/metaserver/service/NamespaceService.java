@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.service;
 
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
@@ -19,8 +19,8 @@ import java.util.concurrent.ScheduledExecutorService;
 public final class NamespaceService {
   private final NamespaceReadService reads;
   private final MutationService mutations;
-  private final OpenReportService openReports;
-  private final LostReplyService lostReplies;
+  private final OpenFileReportService openReports;
+  private final RequestOutcomeService lostReplies;
 
   /**
    * Creates the service.
@@ -33,12 +33,12 @@ public final class NamespaceService {
    */
   public NamespaceService(
       PartitionPlacement placement,
-      SessionLiveness liveSessions,
+      SessionLivenessQuery liveSessions,
       TransactionDriver transactions,
       Executor readers,
       Executor checkers,
       Executor transactionThreads,
-      SpaceAcquirer supply,
+      BlockGroupAcquirer supply,
       ScheduledExecutorService timer) {
     SessionAdmission admission = new SessionAdmission(liveSessions);
     this.reads =
@@ -47,23 +47,24 @@ public final class NamespaceService {
     this.mutations =
         new MutationService(
             placement, admission, transactions, readers, transactionThreads, supply, timer);
-    this.openReports = new OpenReportService(placement, admission);
-    this.lostReplies = new LostReplyService(placement, liveSessions);
+    this.openReports = new OpenFileReportService(placement, admission);
+    this.lostReplies = new RequestOutcomeService(placement, liveSessions);
   }
 
   public CompletableFuture<ReadReply> read(
-      DataGroup group, ReadRequest request, Deadline deadline) {
+      MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
     return request.hasGetLostReply()
         ? lostReplies.handle(group, request)
         : reads.handle(group, request, deadline);
   }
 
   public CompletableFuture<MutateReply> mutate(
-      DataGroup group, MutateRequest request, Deadline deadline) {
+      MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
     return mutations.handle(group, request, deadline);
   }
 
-  public CompletableFuture<KeepOpenReply> keepOpen(DataGroup group, KeepOpenRequest request) {
+  public CompletableFuture<KeepOpenReply> keepOpen(
+      MetadataRaftGroup group, KeepOpenRequest request) {
     return openReports.handle(group, request);
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.state.ProtobufFieldReader;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
@@ -25,7 +25,7 @@ final class ReadLeaseGranter {
    *     read
    */
   static ReadReply lease(
-      LeaseTable leases, ReadRequest request, long readTimestamp, ReadReply reply) {
+      InodeLeaseTable leases, ReadRequest request, long readTimestamp, ReadReply reply) {
     if (request.getLease() == 0) {
       return reply;
     }

@@ -2,8 +2,8 @@ package io.curvefs.metaserver.service;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
@@ -16,14 +16,14 @@ import org.jspecify.annotations.Nullable;
  * coordinator has ended is never admitted again, so its in-flight requests are permanently
  * rejected.
  */
-record SessionAdmission(SessionLiveness liveSessions) {
-  static boolean isAdmitted(DataGroup group, SessionId session) {
+record SessionAdmission(SessionLivenessQuery liveSessions) {
+  static boolean isAdmitted(MetadataRaftGroup group, SessionId session) {
     return ReplyCache.isAdmitted(group.rows(), session.value());
   }
 
   /** Completes once the session is admitted; fails with SESSION_EXPIRED when it has ended. */
   CompletableFuture<@Nullable Void> admit(
-      DataGroup group, LeaderState leadership, SessionId session) {
+      MetadataRaftGroup group, LeaderState leadership, SessionId session) {
     if (isAdmitted(group, session)) {
       return CompletableFuture.completedFuture(null);
     }

@@ -3,17 +3,17 @@ package io.curvefs.metaserver.service;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.SpaceAudit;
-import io.curvefs.metaserver.state.SpaceRows;
-import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.TrashRowReader;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
-import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.Discards;
 import io.curvefs.proto.GetDiscards;
@@ -42,7 +42,7 @@ final class SpaceQueryService {
   private final Executor readers;
   private final Executor checkers;
 
-  private record SpaceCheckId(GroupId group, int fileSystem, long number) {}
+  private record SpaceCheckId(RaftGroupId group, int fileSystem, long number) {}
 
   /** The latest checks, running or finished. Some take longer than the caller's timeout. */
   @GuardedBy("this")
@@ -60,7 +60,7 @@ final class SpaceQueryService {
   }
 
   CompletableFuture<ReadReply> handle(
-      DataGroup group, LeaderState leadership, ReadRequest request) {
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
     int fileSystem = request.getTarget().getFileSystem();
     if (request.hasCheckSpace()) {
       return check(
@@ -74,7 +74,7 @@ final class SpaceQueryService {
         .barrier(leadership)
         .thenApplyAsync(
             passed -> {
-              try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+              try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
                 return usage(rows, leadership, fileSystem, get);
               }
             },
@@ -86,7 +86,7 @@ final class SpaceQueryService {
    * must not hand out any.
    */
   private CompletableFuture<ReadReply> discards(
-      DataGroup group, LeaderState leadership, ReadRequest request) {
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
     int fileSystem = request.getTarget().getFileSystem();
     SessionId session = new SessionId(request.getTarget().getSession());
     GetDiscards get = request.getGetDiscards();
@@ -106,7 +106,8 @@ final class SpaceQueryService {
             readers);
   }
 
-  private synchronized CompletableFuture<ReadReply> check(DataGroup group, SpaceCheckId id) {
+  private synchronized CompletableFuture<ReadReply> check(
+      MetadataRaftGroup group, SpaceCheckId id) {
     CompletableFuture<ReadReply> known = id.number == 0 ? null : checks.get(id);
     if (known != null && !known.isCompletedExceptionally()) {
       return known.copy();
@@ -117,7 +118,7 @@ final class SpaceQueryService {
             .readBarrier()
             .thenApplyAsync(
                 passed -> {
-                  try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+                  try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
                     return ReadReply.newBuilder()
                         .setSpaceCheck(SpaceAudit.check(rows, id.fileSystem))
                         .build();
@@ -134,14 +135,14 @@ final class SpaceQueryService {
 
   private static ReadReply usage(
       RowView rows, LeaderState leadership, int fileSystem, GetSpace get) {
-    SpaceRows space = new SpaceRows(rows, fileSystem);
-    TrashRows trash = new TrashRows(rows, fileSystem);
+    VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
+    TrashRowReader trash = new TrashRowReader(rows, fileSystem);
     Map<String, SpaceUsage.Builder> pools = new TreeMap<>();
-    List<SpaceRows.HeldBlockGroupRow> some =
+    List<VolumeSpaceRows.HeldBlockGroupRow> some =
         get.getByBlockGroup()
             ? space.heldBlockGroups(get.getAfter(), BLOCK_GROUPS_MAX)
             : space.heldBlockGroups();
-    for (SpaceRows.HeldBlockGroupRow held : some) {
+    for (VolumeSpaceRows.HeldBlockGroupRow held : some) {
       HeldBlockGroup counted = held.group();
       SpaceUsage.Builder pool =
           pools.computeIfAbsent(
@@ -169,7 +170,7 @@ final class SpaceQueryService {
     return reply.build();
   }
 
-  private static BlockGroupUsage usage(SpaceRows.HeldBlockGroupRow held, Bitmap bitmap) {
+  private static BlockGroupUsage usage(VolumeSpaceRows.HeldBlockGroupRow held, Bitmap bitmap) {
     ByteString bits = ByteString.EMPTY;
     for (int i = 0; i < bitmap.segments(); i++) {
       bits = bits.concat(UnsafeByteOperations.unsafeWrap(bitmap.segment(i)));

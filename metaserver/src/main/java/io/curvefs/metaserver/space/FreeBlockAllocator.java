@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.space;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -10,9 +10,9 @@ import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
 import io.curvefs.space.allocator.Bitmap;
+import io.curvefs.space.allocator.BlockAllocationRequest;
 import io.curvefs.space.allocator.BlockGroupOccupancy;
 import io.curvefs.space.allocator.SpaceAllocator;
-import io.curvefs.space.allocator.SpaceRequest;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -91,8 +91,8 @@ public final class FreeBlockAllocator {
         return;
       }
       int fileSystem = RowKeys.fileSystemOf(next.get(0).key());
-      SpaceRows space = new SpaceRows(rows, fileSystem);
-      for (SpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
+      VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
+      for (VolumeSpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
         add(new VolumePool(fileSystem, held.group().getPoolSet()), held, used(space, held));
       }
       after = RowKeys.heldBlockGroups(fileSystem + 1);
@@ -103,7 +103,7 @@ public final class FreeBlockAllocator {
    * Avoids reading the bitmaps of full block groups: there may be millions, and the term cannot
    * start until all are loaded.
    */
-  private static Bitmap used(SpaceRows space, SpaceRows.HeldBlockGroupRow held) {
+  private static Bitmap used(VolumeSpaceRows space, VolumeSpaceRows.HeldBlockGroupRow held) {
     int blocks = held.group().getBlocks();
     if (held.group().getUsed() < blocks) {
       return space.bitmap(held);
@@ -115,7 +115,8 @@ public final class FreeBlockAllocator {
     return full;
   }
 
-  private synchronized void add(VolumePool pool, SpaceRows.HeldBlockGroupRow held, Bitmap used) {
+  private synchronized void add(
+      VolumePool pool, VolumeSpaceRows.HeldBlockGroupRow held, Bitmap used) {
     add(pool, held.address(), used);
     if (held.isBorrowed()) {
       borrowed.add(new GroupAddress(pool.fileSystem(), held.address()));
@@ -170,7 +171,7 @@ public final class FreeBlockAllocator {
     boolean growing = want.blocks() > want.blocksMin();
     List<BlockRange> taken =
         allocator.allocate(
-            new SpaceRequest(blocks, after, growing, want.rangesMax(), pool.volumes()));
+            new BlockAllocationRequest(blocks, after, growing, want.rangesMax(), pool.volumes()));
     if (want.allOrNothing()
         && taken.stream().mapToInt(BlockRange::count).sum() < want.blocksMin()) {
       taken.forEach(allocator::release);
@@ -215,7 +216,8 @@ public final class FreeBlockAllocator {
       int count = (int) Math.min(blocks, free(pool));
       return count <= 0
           ? List.of()
-          : allocator.allocate(new SpaceRequest(count, null, false, rangesMax, pool.volumes()));
+          : allocator.allocate(
+              new BlockAllocationRequest(count, null, false, rangesMax, pool.volumes()));
     } finally {
       closed.forEach(id -> allocator.setClosed(id, false));
     }
@@ -300,7 +302,7 @@ public final class FreeBlockAllocator {
 
   /** The pool of a block; null when its block group is not held. */
   public synchronized @Nullable VolumePool poolOf(int fileSystem, long address) {
-    return pools.get(new GroupAddress(fileSystem, SpaceRows.groupOf(address)));
+    return pools.get(new GroupAddress(fileSystem, VolumeSpaceRows.groupOf(address)));
   }
 
   /** Returns the pools of a file system in which this Raft group holds block groups. */
@@ -351,7 +353,7 @@ public final class FreeBlockAllocator {
    * use are not allocated again in this term.
    */
   public void releaseIfUnused(int fileSystem, Collection<BlockRange> ranges, RowView rows) {
-    SpaceRows space = new SpaceRows(rows, fileSystem);
+    VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
     for (BlockRange range : ranges) {
       if (space.isFree(range)) {
         release(fileSystem, List.of(range));
@@ -364,7 +366,8 @@ public final class FreeBlockAllocator {
 
   @GuardedBy("this")
   private @Nullable SpaceAllocator allocatorOf(int fileSystem, BlockRange part) {
-    VolumePool pool = pools.get(new GroupAddress(fileSystem, SpaceRows.groupOf(part.address())));
+    VolumePool pool =
+        pools.get(new GroupAddress(fileSystem, VolumeSpaceRows.groupOf(part.address())));
     return pool == null ? null : allocators.get(pool);
   }
 

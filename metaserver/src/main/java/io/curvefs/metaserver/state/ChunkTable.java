@@ -10,9 +10,9 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
@@ -32,20 +32,25 @@ final class ChunkTable {
 
   private final WriteSet rows;
   private final int fileSystem;
-  private final InodeTable inodes;
-  private final SpaceTable space;
+  private final InodeRowUpdater inodes;
+  private final VolumeSpaceTable space;
   private final long logIndex;
   private final NamespaceRows namespace;
 
   /** Objects removed from the rows and not yet collected. */
-  private BlockSet objects = new BlockSet();
+  private ReferencedObjectSet objects = new ReferencedObjectSet();
 
   /** Whether other files may refer to some of the objects. */
   private boolean areShared;
 
   private final List<BlockRange> blocks = new ArrayList<>();
 
-  ChunkTable(WriteSet rows, int fileSystem, InodeTable inodes, SpaceTable space, long logIndex) {
+  ChunkTable(
+      WriteSet rows,
+      int fileSystem,
+      InodeRowUpdater inodes,
+      VolumeSpaceTable space,
+      long logIndex) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
@@ -57,7 +62,7 @@ final class ChunkTable {
   /**
    * Returns the file's current chunk. If the row belongs to a pending truncation, frees it first.
    */
-  Chunk chunk(Inode.Builder inode, int index) throws ConditionFailedException {
+  Chunk chunk(Inode.Builder inode, int index) throws StalePlanException {
     Chunk chunk = namespace.chunkRow(new InodeId(inode.getId()), index);
     if (chunk == null) {
       return Chunk.getDefaultInstance();
@@ -71,7 +76,7 @@ final class ChunkTable {
 
   /** Replaces the extents of a chunk. */
   void putExtents(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
-      throws ConditionFailedException {
+      throws StalePlanException {
     putExtents(
         inode,
         index,
@@ -81,15 +86,15 @@ final class ChunkTable {
 
   /** Replaces the extents of a chunk with extents of which some are shared with another file. */
   void putShared(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
-      throws ConditionFailedException {
+      throws StalePlanException {
     SharedSliceIndex.recordSharing(rows, fileSystem, logIndex);
     putExtents(inode, index, before, Chunk.newBuilder().addAllExtents(extents).setShared(true));
   }
 
   private void putExtents(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
-      throws ConditionFailedException {
-    objects.addAll(BlockSet.of(before.getExtentsList()));
-    objects.removeAll(BlockSet.of(after.getExtentsList()));
+      throws StalePlanException {
+    objects.addAll(ReferencedObjectSet.of(before.getExtentsList()));
+    objects.removeAll(ReferencedObjectSet.of(after.getExtentsList()));
     put(inode, index, before, after);
   }
 
@@ -104,20 +109,19 @@ final class ChunkTable {
       Chunk before,
       List<BlockExtent> extents,
       List<BlockRange> dropped)
-      throws ConditionFailedException {
+      throws StalePlanException {
     blocks.addAll(dropped);
     put(inode, index, before, Chunk.newBuilder().addAllBlocks(extents));
   }
 
-  private void remove(Inode.Builder inode, int index, Chunk before)
-      throws ConditionFailedException {
-    objects.addAll(BlockSet.of(before.getExtentsList()));
-    before.getBlocksList().forEach(extent -> blocks.add(BlockRanges.of(extent)));
+  private void remove(Inode.Builder inode, int index, Chunk before) throws StalePlanException {
+    objects.addAll(ReferencedObjectSet.of(before.getExtentsList()));
+    before.getBlocksList().forEach(extent -> blocks.add(BlockRangeProtoConverter.of(extent)));
     put(inode, index, before, Chunk.newBuilder());
   }
 
   private void put(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
-      throws ConditionFailedException {
+      throws StalePlanException {
     byte[] key = RowKeys.chunk(fileSystem, inode.getId(), index);
     if (after.getExtentsCount() + after.getBlocksCount() == 0) {
       rows.delete(key);
@@ -141,8 +145,8 @@ final class ChunkTable {
   }
 
   private static long allocated(Chunk chunk) {
-    return ExtentOverlay.of(chunk.getExtentsList()).allocated()
-        + BlockMap.blocks(chunk.getBlocksList()) * VolumeLayout.BLOCK_BYTES;
+    return VisibleExtents.of(chunk.getExtentsList()).allocated()
+        + BlockExtentFunctions.blocks(chunk.getBlocksList()) * VolumeLayout.BLOCK_BYTES;
   }
 
   /**
@@ -153,20 +157,20 @@ final class ChunkTable {
    *     limit
    */
   void truncateChunks(Inode.Builder inode, int first, int end, int extentsMax)
-      throws ConditionFailedException {
+      throws StalePlanException {
     boolean hadCuts = inode.getCutsCount() > 0;
     Cut cut = Cut.newBuilder().setFirst(first).setEnd(end).setNumber(logIndex).build();
     List<Cut> all = PendingTruncations.with(inode.getCutsList(), cut);
     inode.clearCuts().addAllCuts(all);
     free(inode, all.size() - 1, extentsMax == 0 ? Long.MAX_VALUE : extentsMax);
     if (inode.getCutsCount() > PendingTruncations.MAX) {
-      throw ConditionFailedException.conflict("too much of the file is still to be freed");
+      throw StalePlanException.conflict("too much of the file is still to be freed");
     }
     updateTruncationIndex(inode, hadCuts);
   }
 
   /** Frees a batch of a file's truncated chunks. */
-  void freeTruncated(Inode.Builder inode, int extentsMax) throws ConditionFailedException {
+  void freeTruncated(Inode.Builder inode, int extentsMax) throws StalePlanException {
     if (inode.getCutsCount() > 0) {
       free(inode, 0, extentsMax);
       updateTruncationIndex(inode, true);
@@ -174,8 +178,7 @@ final class ChunkTable {
   }
 
   /** Continues one pending truncation, and removes it once its last chunk is freed. */
-  private void free(Inode.Builder inode, int which, long extentsMax)
-      throws ConditionFailedException {
+  private void free(Inode.Builder inode, int which, long extentsMax) throws StalePlanException {
     Cut cut = inode.getCuts(which);
     int next = cut.getFirst();
     long extents = 0;
@@ -217,12 +220,12 @@ final class ChunkTable {
    * Records the objects removed from the file since the last call as garbage, and quarantines the
    * removed blocks.
    */
-  void collect(long inode) throws ConditionFailedException {
+  void collect(long inode) throws StalePlanException {
     if (!objects.isEmpty()) {
       Garbage garbage =
           Garbage.newBuilder().addAllSlices(objects.toSlices()).setShared(areShared).build();
       rows.put(RowKeys.garbage(fileSystem, inode, logIndex), garbage.toByteArray());
-      objects = new BlockSet();
+      objects = new ReferencedObjectSet();
     }
     if (!blocks.isEmpty()) {
       space.requireFileSystem();

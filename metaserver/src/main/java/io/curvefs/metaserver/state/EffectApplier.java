@@ -20,14 +20,14 @@ final class EffectApplier {
   private final WriteSet rows;
   private final int fileSystem;
   private final TransactionLocks.LockCheck locks;
-  private final DirectoryEffects directories;
+  private final DirectoryEffectApplier directories;
   private final NewEntryEffects entries;
-  private final InodeEffects inodes;
+  private final InodeEffectApplier inodes;
   private final TrashTable trash;
-  private final DataEffects data;
-  private final BlockEffects blocks;
-  private final SpaceTable space;
-  private final QuotaEffects quotas;
+  private final FileEffectApplier data;
+  private final VolumeBlockEffectApplier blocks;
+  private final VolumeSpaceTable space;
+  private final QuotaEffectApplier quotas;
   private final int session;
 
   /**
@@ -48,17 +48,17 @@ final class EffectApplier {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.locks = locks;
-    InodeTable table = new InodeTable(rows, fileSystem, time, logIndex, era);
+    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, logIndex, era);
     this.trash = new TrashTable(rows, fileSystem, table);
     this.session = session;
-    this.quotas = new QuotaEffects(rows, fileSystem, table, logIndex);
-    this.directories = new DirectoryEffects(rows, fileSystem, table, trash, quotas, locks);
+    this.quotas = new QuotaEffectApplier(rows, fileSystem, table, logIndex);
+    this.directories = new DirectoryEffectApplier(rows, fileSystem, table, trash, quotas, locks);
     this.entries = new NewEntryEffects(rows, fileSystem, table, directories, era);
-    this.inodes = new InodeEffects(rows, fileSystem, table, trash);
-    this.space = new SpaceTable(rows, fileSystem, logIndex);
+    this.inodes = new InodeEffectApplier(rows, fileSystem, table, trash);
+    this.space = new VolumeSpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
-    this.blocks = new BlockEffects(session, table, space, chunks, time);
-    this.data = new DataEffects(rows, fileSystem, table, blocks, chunks, time);
+    this.blocks = new VolumeBlockEffectApplier(session, table, space, chunks, time);
+    this.data = new FileEffectApplier(rows, fileSystem, table, blocks, chunks, time);
   }
 
   /** Returns the blocks whose allocation bits the effects have cleared. */
@@ -66,10 +66,10 @@ final class EffectApplier {
     return space.freed();
   }
 
-  void apply(Effect effect) throws ConditionFailedException {
+  void apply(Effect effect) throws StalePlanException {
     for (byte[] key : TransactionLocks.keysOf(fileSystem, effect)) {
       if (locks.isBlocked(rows, key)) {
-        throw ConditionFailedException.locked();
+        throw StalePlanException.locked();
       }
     }
     switch (effect.getKindCase()) {

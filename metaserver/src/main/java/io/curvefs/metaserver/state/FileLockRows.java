@@ -33,11 +33,11 @@ public final class FileLockRows {
   }
 
   static void set(WriteSet rows, int fileSystem, int session, SetLock set)
-      throws ConditionFailedException {
+      throws StalePlanException {
     HeldLocks row = row(rows, fileSystem, set.getInode());
     FileLock change = set.getLock().toBuilder().setSession(session).build();
     if (LockList.conflict(row.getLocksList(), change) != null) {
-      throw ConditionFailedException.conflict("locked meanwhile");
+      throw StalePlanException.conflict("locked meanwhile");
     }
     Set<Integer> revoked = new HashSet<>();
     for (FileLock expired : row.getExpiredList()) {
@@ -46,7 +46,7 @@ public final class FileLockRows {
       }
     }
     if (set.getReclaimed() != 0 && !revoked.contains(set.getReclaimed())) {
-      throw ConditionFailedException.conflict("revoked meanwhile");
+      throw StalePlanException.conflict("revoked meanwhile");
     }
     put(
         rows,

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.state;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Chunk;
@@ -73,9 +73,9 @@ public final class InodeContentsReader {
    *
    * @return null if a transaction is about to create one of the inodes
    */
-  public @Nullable ReadReply read(GetContents get) throws StatusException {
+  public @Nullable ReadReply read(GetContents get) throws ErrorCodeException {
     if (get.getIdsCount() < 1 || get.getIdsCount() > IDS_MAX) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "1 to " + IDS_MAX + " inodes at once, not " + get.getIdsCount());
     }
     long[] ids = new long[get.getIdsCount()];

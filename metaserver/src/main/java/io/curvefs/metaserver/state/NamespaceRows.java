@@ -127,7 +127,7 @@ public final class NamespaceRows {
   public boolean hasBlocks(InodeId id, ChunkBlocks places) {
     Inode inode = inode(id);
     Chunk chunk = inode == null ? null : chunk(inode, places.getIndex());
-    return BlockMap.covers(
+    return BlockExtentFunctions.covers(
         chunk == null ? List.of() : chunk.getBlocksList(), places.getBlocksList());
   }
 

@@ -10,7 +10,7 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertEntries;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Xattr;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -20,12 +20,16 @@ final class NewEntryEffects {
 
   private final WriteSet rows;
   private final int fileSystem;
-  private final InodeTable inodes;
-  private final DirectoryEffects directories;
+  private final InodeRowUpdater inodes;
+  private final DirectoryEffectApplier directories;
   private final int era;
 
   NewEntryEffects(
-      WriteSet rows, int fileSystem, InodeTable inodes, DirectoryEffects directories, int era) {
+      WriteSet rows,
+      int fileSystem,
+      InodeRowUpdater inodes,
+      DirectoryEffectApplier directories,
+      int era) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
@@ -33,7 +37,7 @@ final class NewEntryEffects {
     this.era = era;
   }
 
-  void insert(InsertEntries insert) throws ConditionFailedException {
+  void insert(InsertEntries insert) throws StalePlanException {
     String poolSet = directories.insert(insert).getPoolSet();
     List<Inode> created = new ArrayList<>(insert.getEntriesCount());
     boolean shares = false;
@@ -45,7 +49,7 @@ final class NewEntryEffects {
         rows.put(RowKeys.chunk(fileSystem, id, indexed.getIndex()), chunk.toByteArray());
         SharedSliceIndex.add(rows, fileSystem, id, chunk);
         shares |= chunk.getShared();
-        allocated += ExtentOverlay.of(chunk.getExtentsList()).allocated();
+        allocated += VisibleExtents.of(chunk.getExtentsList()).allocated();
       }
       for (Xattr xattr : entry.getXattrsList()) {
         rows.put(
@@ -65,7 +69,7 @@ final class NewEntryEffects {
   }
 
   private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
-    long version = InodeVersions.next(0, era);
+    long version = InodeVersionCalculator.next(0, era);
     Inode.Builder inode =
         Inode.newBuilder()
             .setType(given.getType())

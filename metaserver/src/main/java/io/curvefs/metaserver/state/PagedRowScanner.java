@@ -2,7 +2,7 @@ package io.curvefs.metaserver.state;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.AskShared;
@@ -52,12 +52,12 @@ public final class PagedRowScanner {
    * Creates a scanner.
    *
    * @param rows a consistent snapshot
-   * @throws StatusException if the group has no partition of the file system; reporting no files
+   * @throws ErrorCodeException if the group has no partition of the file system; reporting no files
    *     instead would make their objects appear to be garbage
    */
-  public static PagedRowScanner of(RowView rows, int fileSystem) throws StatusException {
+  public static PagedRowScanner of(RowView rows, int fileSystem) throws ErrorCodeException {
     if (rows.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.NO_SUCH_FILE_SYSTEM,
           "a Raft group has no data of this file system: 'curvefs fs list' shows whether"
               + " it was deleted");
@@ -117,7 +117,7 @@ public final class PagedRowScanner {
     return inode.getNlink() == 0 ? ScannedChunk.Holder.ORPHAN : ScannedChunk.Holder.NAMED;
   }
 
-  public ReadReply names(FindNames find) throws StatusException {
+  public ReadReply names(FindNames find) throws ErrorCodeException {
     requireAtMost(INODES_MAX, find.getInodesCount(), "inodes");
     Set<Long> wanted = new HashSet<>(find.getInodesList());
     byte[] prefix = RowKeys.dentries(fileSystem, find.getDirectory());
@@ -140,7 +140,7 @@ public final class PagedRowScanner {
         });
   }
 
-  public ReadReply shared(GetShared get) throws StatusException {
+  public ReadReply shared(GetShared get) throws ErrorCodeException {
     requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
     ParticipateReply answer =
         SharedSliceIndex.findReferenced(
@@ -155,9 +155,9 @@ public final class PagedRowScanner {
         .build();
   }
 
-  private static void requireAtMost(int max, int count, String what) throws StatusException {
+  private static void requireAtMost(int max, int count, String what) throws ErrorCodeException {
     if (count > max) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EINVAL, "at most %d %s at once, not %d".formatted(max, what, count));
     }
   }

@@ -7,7 +7,7 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -30,7 +30,7 @@ final class PreallocatedRanges {
   /** Returns the number of bytes of a chunk that are both preallocated and backed by data. */
   static long backed(List<FileSpan> spans, int index, Chunk chunk) {
     long base = (long) index * ChunkLayout.CHUNK_BYTES;
-    ExtentOverlay visible = ExtentOverlay.of(chunk.getExtentsList());
+    VisibleExtents visible = VisibleExtents.of(chunk.getExtentsList());
     long bytes = 0;
     for (FileSpan span : within(spans, base, base + ChunkLayout.CHUNK_BYTES)) {
       for (Extent piece :

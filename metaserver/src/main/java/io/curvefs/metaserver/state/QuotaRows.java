@@ -32,7 +32,7 @@ public final class QuotaRows {
       QuotaUse.Builder use =
           before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
       use.setInodes(use.getInodes() + sign)
-          .setBytes(use.getBytes() + sign * InodeTable.bytesOf(inode));
+          .setBytes(use.getBytes() + sign * InodeRowUpdater.bytesOf(inode));
       if (use.getInodes() == 0) {
         rows.delete(key);
       } else {

@@ -8,7 +8,7 @@ import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkOrBuilder;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
@@ -32,7 +32,9 @@ public final class SharedSliceIndex {
   }
 
   private static List<Slice> slicesOf(ChunkOrBuilder chunk) {
-    return chunk.getShared() ? BlockSet.of(chunk.getExtentsList()).toSlices() : List.of();
+    return chunk.getShared()
+        ? ReferencedObjectSet.of(chunk.getExtentsList()).toSlices()
+        : List.of();
   }
 
   /** Adds the index rows of a chunk that had none. */

@@ -65,8 +65,8 @@ public final class SpaceAudit {
   }
 
   private SpaceCheck check() {
-    SpaceRows space = new SpaceRows(view, fileSystem);
-    for (SpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
+    VolumeSpaceRows space = new VolumeSpaceRows(view, fileSystem);
+    for (VolumeSpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
       groups.put(held.address(), new BlockGroupTally(held.group(), space.bitmap(held)));
       beginLoan(held.address(), held.group());
     }
@@ -75,9 +75,9 @@ public final class SpaceAudit {
     forEachRow(
         RowKeys.reservations(fileSystem),
         row -> {
-          BlockRange range = SpaceRows.blocksOf(row);
+          BlockRange range = VolumeSpaceRows.blocksOf(row);
           int session = RowKeys.sessionOfReservation(row.key());
-          int group = SpaceRows.groupOfHolder(session);
+          int group = VolumeSpaceRows.groupOfHolder(session);
           if (group == 0) {
             check.setReserved(check.getReserved() + range.count());
           } else {
@@ -94,7 +94,7 @@ public final class SpaceAudit {
     forEachRow(
         RowKeys.quarantine(fileSystem),
         row -> {
-          BlockRange range = SpaceRows.blocksOf(row);
+          BlockRange range = VolumeSpaceRows.blocksOf(row);
           check.setQuarantined(check.getQuarantined() + range.count());
           markOwned(range, "the quarantine");
           tally(range, (tally, blocks) -> tally.quarantined += blocks);
@@ -117,7 +117,7 @@ public final class SpaceAudit {
   private void countLoan(int group, BlockRange range) {
     LoanCheck.Builder loan = loan(group);
     for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
-      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
+      BlockGroupTally tally = groups.get(VolumeSpaceRows.groupOf(part.address()));
       if (tally != null && tally.group.getLender() != 0) {
         loan.setBorrowed(loan.getBorrowed() - part.count());
         loan.setBorrowedSum(loan.getBorrowedSum() - sum(part));
@@ -174,7 +174,7 @@ public final class SpaceAudit {
             if (file.reachable) {
               check.setExtents(check.getExtents() + 1);
               check.setUsed(check.getUsed() + extent.getCount());
-              markOwned(BlockRanges.of(extent), "inode " + file.inode);
+              markOwned(BlockRangeProtoConverter.of(extent), "inode " + file.inode);
             }
           }
         });
@@ -219,7 +219,7 @@ public final class SpaceAudit {
 
   private void markOwned(BlockRange range, String owner) {
     for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
-      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
+      BlockGroupTally tally = groups.get(VolumeSpaceRows.groupOf(part.address()));
       int end = part.firstInGroup() + part.count();
       if (tally == null || end > tally.owned.length()) {
         check.setUnmarked(check.getUnmarked() + part.count());
@@ -249,7 +249,7 @@ public final class SpaceAudit {
 
   private void tally(BlockRange range, TallyUpdater tallying) {
     for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
-      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
+      BlockGroupTally tally = groups.get(VolumeSpaceRows.groupOf(part.address()));
       if (tally != null) {
         tallying.add(tally, part.count());
       }
@@ -261,7 +261,7 @@ public final class SpaceAudit {
         RowKeys.bitmaps(fileSystem),
         row -> {
           long address = RowKeys.addressOf(row.key());
-          if (!groups.containsKey(SpaceRows.groupOf(address))) {
+          if (!groups.containsKey(VolumeSpaceRows.groupOf(address))) {
             check.setLeaked(check.getLeaked() + Bitmap.wrapSegment(row.value()).count());
             problem("bits of " + new BlockRange(address, 1) + " on, whose block group is not held");
           }

@@ -37,8 +37,8 @@ final class SpaceEntryApplier {
     this.logIndex = logIndex;
   }
 
-  Outcome hold(HoldBlockGroups hold) throws ConditionFailedException {
-    SpaceTable space = table(hold.getFileSystem());
+  Outcome hold(HoldBlockGroups hold) throws StalePlanException {
+    VolumeSpaceTable space = table(hold.getFileSystem());
     space.requireFileSystem();
     for (BlockGroup group : hold.getGroupsList()) {
       space.hold(group);
@@ -46,8 +46,8 @@ final class SpaceEntryApplier {
     return ReplyCache.outcome(Outcome.Kind.APPLIED);
   }
 
-  Outcome drop(DropBlockGroups drop) throws ConditionFailedException {
-    SpaceTable space = table(drop.getFileSystem());
+  Outcome drop(DropBlockGroups drop) throws StalePlanException {
+    VolumeSpaceTable space = table(drop.getFileSystem());
     space.requireFileSystem();
     for (long address : drop.getAddressesList()) {
       space.drop(address);
@@ -55,10 +55,10 @@ final class SpaceEntryApplier {
     return ReplyCache.outcome(Outcome.Kind.APPLIED);
   }
 
-  Outcome lend(LendBlocks lend) throws ConditionFailedException {
-    SpaceTable space = table(lend.getFileSystem());
+  Outcome lend(LendBlocks lend) throws StalePlanException {
+    VolumeSpaceTable space = table(lend.getFileSystem());
     space.requireFileSystem();
-    for (BlockRange range : BlockRanges.of(lend.getRangesList())) {
+    for (BlockRange range : BlockRangeProtoConverter.of(lend.getRangesList())) {
       space.lend(lend.getBorrower(), range);
     }
     if (lend.getRenew()) {
@@ -67,40 +67,40 @@ final class SpaceEntryApplier {
     return ReplyCache.outcome(Outcome.Kind.APPLIED).toBuilder().setNumber(logIndex).build();
   }
 
-  Outcome borrow(BorrowBlocks borrow) throws ConditionFailedException {
-    SpaceTable space = table(borrow.getFileSystem());
+  Outcome borrow(BorrowBlocks borrow) throws StalePlanException {
+    VolumeSpaceTable space = table(borrow.getFileSystem());
     space.requireFileSystem();
     for (BlockGroup group : borrow.getGroupsList()) {
       space.holdBorrowed(group, borrow.getLender(), borrow.getNumber());
     }
-    for (BlockRange range : BlockRanges.of(borrow.getRangesList())) {
+    for (BlockRange range : BlockRangeProtoConverter.of(borrow.getRangesList())) {
       space.borrow(borrow.getLender(), range);
     }
     return freed(space);
   }
 
-  Outcome returnBorrowed(ReturnBorrowed back) throws ConditionFailedException {
-    SpaceTable space = table(back.getFileSystem());
+  Outcome returnBorrowed(ReturnBorrowed back) throws StalePlanException {
+    VolumeSpaceTable space = table(back.getFileSystem());
     space.requireFileSystem();
-    for (BlockRange range : BlockRanges.of(back.getRangesList())) {
+    for (BlockRange range : BlockRangeProtoConverter.of(back.getRangesList())) {
       space.returnBorrowed(range);
     }
     return ReplyCache.outcome(Outcome.Kind.APPLIED);
   }
 
-  Outcome endLoans(EndLoans end) throws ConditionFailedException {
-    SpaceTable space = table(end.getFileSystem());
+  Outcome endLoans(EndLoans end) throws StalePlanException {
+    VolumeSpaceTable space = table(end.getFileSystem());
     space.requireFileSystem();
-    for (BlockRange range : BlockRanges.of(end.getRangesList())) {
+    for (BlockRange range : BlockRangeProtoConverter.of(end.getRangesList())) {
       space.endLoan(end.getBorrower(), range, end.getNumberMax());
     }
     return freed(space);
   }
 
-  private static Outcome freed(SpaceTable space) {
+  private static Outcome freed(VolumeSpaceTable space) {
     return Outcome.newBuilder()
         .setKind(Outcome.Kind.APPLIED)
-        .addAllFreed(space.freed().stream().map(BlockRanges::message).toList())
+        .addAllFreed(space.freed().stream().map(BlockRangeProtoConverter::message).toList())
         .build();
   }
 
@@ -114,7 +114,7 @@ final class SpaceEntryApplier {
         List<BlockRange> blocks =
             byFileSystem.computeIfAbsent(RowKeys.fileSystemOf(key), f -> new ArrayList<>());
         for (BlockExtent extent : RowView.parse(value, Chunk.parser()).getBlocksList()) {
-          blocks.add(BlockRanges.of(extent));
+          blocks.add(BlockRangeProtoConverter.of(extent));
         }
         rows.delete(key);
       }
@@ -127,8 +127,8 @@ final class SpaceEntryApplier {
   }
 
   /** Frees quarantined blocks. Skips missing rows, which were already released. */
-  Outcome release(ReleaseQuarantine release) throws ConditionFailedException {
-    SpaceTable space = table(release.getFileSystem());
+  Outcome release(ReleaseQuarantine release) throws StalePlanException {
+    VolumeSpaceTable space = table(release.getFileSystem());
     space.requireFileSystem();
     for (ByteString key : release.getKeysList()) {
       space.release(key.toByteArray());
@@ -153,10 +153,10 @@ final class SpaceEntryApplier {
   }
 
   private boolean isHere(byte[] key) {
-    return new SpaceRows(rows, RowKeys.fileSystemOf(key)).isFileSystemHere();
+    return new VolumeSpaceRows(rows, RowKeys.fileSystemOf(key)).isFileSystemHere();
   }
 
-  private SpaceTable table(int fileSystem) {
-    return new SpaceTable(rows, fileSystem, logIndex);
+  private VolumeSpaceTable table(int fileSystem) {
+    return new VolumeSpaceTable(rows, fileSystem, logIndex);
   }
 }

@@ -20,17 +20,17 @@ final class TrashTable {
 
   private final WriteSet rows;
   private final int fileSystem;
-  private final InodeTable inodes;
+  private final InodeRowUpdater inodes;
   private final NamespaceRows namespace;
 
-  TrashTable(WriteSet rows, int fileSystem, InodeTable inodes) {
+  TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
     this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
-  void add(Inode.Builder inode, Trashed trashed) throws ConditionFailedException {
+  void add(Inode.Builder inode, Trashed trashed) throws StalePlanException {
     inode.setNlink(0).setTrashed(trashed);
     rows.put(nameKey(inode), EMPTY_VALUE);
     rows.put(timeKey(inode), EMPTY_VALUE);
@@ -39,17 +39,17 @@ final class TrashTable {
   }
 
   /** Removes an inode from the trash, leaving it with neither a trash row nor a directory entry. */
-  private void takeOut(Inode.Builder inode) throws ConditionFailedException {
+  private void takeOut(Inode.Builder inode) throws StalePlanException {
     inodes.countTrashed(inode, -1, -inode.getAllocated());
     rows.delete(nameKey(inode));
     rows.delete(timeKey(inode));
     inode.clearTrashed();
   }
 
-  void restore(RestoreInode restore) throws ConditionFailedException {
+  void restore(RestoreInode restore) throws StalePlanException {
     Inode.Builder inode = inodes.existing(restore.getInode());
     if (!inode.hasTrashed()) {
-      throw ConditionFailedException.conflict("not in the trash");
+      throw StalePlanException.conflict("not in the trash");
     }
     takeOut(inode);
     if (inode.getType() == FileType.DIRECTORY) {
@@ -60,7 +60,7 @@ final class TrashTable {
     inodes.writeChanged(inode);
   }
 
-  void empty(EmptyTrash empty) throws ConditionFailedException {
+  void empty(EmptyTrash empty) throws StalePlanException {
     for (long id : empty.getInodesList()) {
       Inode known = namespace.inode(new InodeId(id));
       if (known != null && known.hasTrashed() && known.getTrashed().getTime() <= empty.getUntil()) {

@@ -40,7 +40,7 @@ public final class VolumeFileSearch {
         extentsLeft -= 1 + row.chunk().getBlocksCount();
         if (extentsLeft < 0
             || row.chunk().getBlocksList().stream()
-                .anyMatch(extent -> volumes.test(BlockRanges.of(extent).volume()))) {
+                .anyMatch(extent -> volumes.test(BlockRangeProtoConverter.of(extent).volume()))) {
           return true;
         }
         next = row.index() + 1;

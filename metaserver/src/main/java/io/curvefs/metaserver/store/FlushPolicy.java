@@ -18,7 +18,7 @@ final class FlushPolicy {
   private final long bytesMax;
 
   @GuardedBy("this")
-  private final Map<StateStore, Long> unflushed = new HashMap<>();
+  private final Map<ReplicaRowStore, Long> unflushed = new HashMap<>();
 
   @GuardedBy("this")
   private long total;
@@ -28,20 +28,20 @@ final class FlushPolicy {
   }
 
   /** Records a write, and returns the store that the caller must flush, if any. */
-  synchronized @Nullable StateStore written(StateStore store, long bytes) {
+  synchronized @Nullable ReplicaRowStore written(ReplicaRowStore store, long bytes) {
     unflushed.merge(store, bytes, Long::sum);
     total += bytes;
     if (total <= bytesMax) {
       return null;
     }
-    StateStore largest =
+    ReplicaRowStore largest =
         Collections.max(unflushed.entrySet(), Map.Entry.comparingByValue()).getKey();
     flushed(largest);
     return largest;
   }
 
   /** Records that a store is being flushed or closed. */
-  synchronized void flushed(StateStore store) {
+  synchronized void flushed(ReplicaRowStore store) {
     Long bytes = unflushed.remove(store);
     total -= bytes == null ? 0 : bytes;
   }

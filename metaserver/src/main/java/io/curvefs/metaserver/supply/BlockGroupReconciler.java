@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.supply;
 
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.DropBlockGroups;
@@ -46,7 +46,7 @@ public final class BlockGroupReconciler {
 
   private final BlockGroupSource source;
 
-  private record GroupPoolKey(GroupId group, VolumePool pool) {}
+  private record GroupPoolKey(RaftGroupId group, VolumePool pool) {}
 
   /** Block groups that were already empty in the previous round. */
   private final Map<GroupPoolKey, Set<Long>> emptyBefore = new HashMap<>();
@@ -60,7 +60,7 @@ public final class BlockGroupReconciler {
    * not hold, or holds with a smaller size.
    */
   public CompletableFuture<@Nullable Void> reconcile(
-      DataGroup group, LeaderState leadership, int fileSystem) {
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     return source
         .list(
             ListBlockGroupsRequest.newBuilder()
@@ -71,8 +71,8 @@ public final class BlockGroupReconciler {
   }
 
   private CompletableFuture<@Nullable Void> hold(
-      DataGroup group, LeaderState leadership, int fileSystem, List<BlockGroup> given) {
-    SpaceRows space = new SpaceRows(group.rows(), fileSystem);
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem, List<BlockGroup> given) {
+    VolumeSpaceRows space = new VolumeSpaceRows(group.rows(), fileSystem);
     Map<String, List<Long>> unknown = new HashMap<>();
     for (BlockGroup one : given) {
       HeldBlockGroup held = space.heldBlockGroup(one.getAddress());
@@ -98,7 +98,8 @@ public final class BlockGroupReconciler {
                           .setPoolSet(poolSet)
                           .addAllAgain(addresses)
                           .build())
-                  .thenCompose(again -> SpaceAcquirer.hold(group, leadership, fileSystem, again)));
+                  .thenCompose(
+                      again -> BlockGroupAcquirer.hold(group, leadership, fileSystem, again)));
         });
     return SpaceBorrower.allOf(all);
   }
@@ -108,9 +109,9 @@ public final class BlockGroupReconciler {
    * reserve of free blocks.
    */
   public CompletableFuture<@Nullable Void> releaseEmpty(
-      DataGroup group, LeaderState leadership, int fileSystem) {
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     FreeBlockAllocator space = leadership.space();
-    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+    VolumeSpaceRows rows = new VolumeSpaceRows(group.rows(), fileSystem);
     Map<Long, HeldBlockGroup> releasing = new HashMap<>();
     for (VolumePool pool : space.pools(fileSystem)) {
       List<Long> now = space.emptyBlockGroups(pool);
@@ -138,8 +139,8 @@ public final class BlockGroupReconciler {
   }
 
   private CompletableFuture<@Nullable Void> release(
-      DataGroup group, int fileSystem, Map<Long, HeldBlockGroup> releasing) {
-    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+      MetadataRaftGroup group, int fileSystem, Map<Long, HeldBlockGroup> releasing) {
+    VolumeSpaceRows rows = new VolumeSpaceRows(group.rows(), fileSystem);
     ReleaseBlockGroups.Builder release =
         ReleaseBlockGroups.newBuilder().setFileSystem(fileSystem).setGroup(group.id().value());
     releasing.forEach(

@@ -2,14 +2,14 @@ package io.curvefs.metaserver.supply;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.BlockRanges;
-import io.curvefs.metaserver.state.SpaceRows;
-import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BorrowBlocks;
 import io.curvefs.proto.EndLoans;
@@ -64,12 +64,12 @@ public final class SpaceBorrower {
   /** How long the result that blocks will be freed soon is cached. */
   private static final Duration RESULT_TTL = Duration.ofMillis(500);
 
-  private final LenderClient lenders;
+  private final BlockLoanClient lenders;
   private final LongSupplier nanoTime;
   private final Duration pause;
   private final Map<BorrowerKey, Borrower> borrowers = new ConcurrentHashMap<>();
 
-  private record BorrowerKey(GroupId group, int fileSystem) {}
+  private record BorrowerKey(RaftGroupId group, int fileSystem) {}
 
   /** The result of an attempt to borrow blocks. */
   public enum BorrowResult {
@@ -111,11 +111,11 @@ public final class SpaceBorrower {
    *
    * @param nanoTime the monotonic clock; {@link System#nanoTime} except in tests
    */
-  public SpaceBorrower(LenderClient lenders, LongSupplier nanoTime) {
+  public SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime) {
     this(lenders, nanoTime, PAUSE);
   }
 
-  SpaceBorrower(LenderClient lenders, LongSupplier nanoTime, Duration pause) {
+  SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime, Duration pause) {
     this.lenders = lenders;
     this.nanoTime = nanoTime;
     this.pause = pause;
@@ -128,7 +128,7 @@ public final class SpaceBorrower {
    *     unreachable
    */
   public CompletableFuture<BorrowResult> borrow(
-      DataGroup group, LeaderState leadership, VolumePool pool, int blocks) {
+      MetadataRaftGroup group, LeaderState leadership, VolumePool pool, int blocks) {
     return borrower(group, leadership, pool.fileSystem()).borrow(pool, blocks);
   }
 
@@ -137,7 +137,7 @@ public final class SpaceBorrower {
    * enough of its own.
    */
   public CompletableFuture<@Nullable Void> returnBorrowed(
-      DataGroup group, LeaderState leadership, int fileSystem) {
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     FreeBlockAllocator space = leadership.space();
     List<CompletableFuture<?>> all = new ArrayList<>();
     for (VolumePool pool : space.pools(fileSystem)) {
@@ -153,11 +153,11 @@ public final class SpaceBorrower {
 
   /** Gives back blocks that are lent to the Raft group but not recorded in its rows. */
   public CompletableFuture<@Nullable Void> reconcile(
-      DataGroup group, LeaderState leadership, int fileSystem) {
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     return borrower(group, leadership, fileSystem).reconcile();
   }
 
-  private Borrower borrower(DataGroup group, LeaderState leadership, int fileSystem) {
+  private Borrower borrower(MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
     return borrowers.compute(
         new BorrowerKey(group.id(), fileSystem),
         (line, known) ->
@@ -176,10 +176,10 @@ public final class SpaceBorrower {
 
   /** The borrowing state of one Raft group for one file system, in one term. */
   private final class Borrower {
-    private final DataGroup group;
+    private final MetadataRaftGroup group;
     private final LeaderState leadership;
     private final int fileSystem;
-    private final SpaceRows rows;
+    private final VolumeSpaceRows rows;
 
     /** Completes when all operations queued so far have completed. */
     @GuardedBy("this")
@@ -192,11 +192,11 @@ public final class SpaceBorrower {
     /** The highest loan number that each lender has reported. */
     private final Map<Integer, Long> numbers = new ConcurrentHashMap<>();
 
-    Borrower(DataGroup group, LeaderState leadership, int fileSystem) {
+    Borrower(MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
       this.group = group;
       this.leadership = leadership;
       this.fileSystem = fileSystem;
-      this.rows = new SpaceRows(group.rows(), fileSystem);
+      this.rows = new VolumeSpaceRows(group.rows(), fileSystem);
     }
 
     /** Runs a step after all previously queued steps, whether they succeed or fail. */
@@ -305,8 +305,9 @@ public final class SpaceBorrower {
     private CompletableFuture<BorrowResult> purgeTrash(
         VolumePool pool, int blocks, LenderResponse others) {
       boolean isHere;
-      try (StateStore.RowSnapshot now = group.raft().freezeRows()) {
-        ReclaimableSpace resting = new ReclaimableSpace(now, leadership.opens(), pool);
+      try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+        ReclaimableSpaceChecker resting =
+            new ReclaimableSpaceChecker(now, leadership.opens(), pool);
         if (resting.hasPendingFrees()) {
           return CompletableFuture.completedFuture(BorrowResult.SOON);
         }
@@ -341,7 +342,7 @@ public final class SpaceBorrower {
      */
     private CompletableFuture<LenderResponse> requestFromNext(
         AskLoan request,
-        List<GroupId> all,
+        List<RaftGroupId> all,
         int next,
         LenderResponse best,
         @Nullable Throwable lenderFailure) {
@@ -350,7 +351,7 @@ public final class SpaceBorrower {
             ? CompletableFuture.completedFuture(best)
             : CompletableFuture.failedFuture(lenderFailure);
       }
-      GroupId lender = all.get(next);
+      RaftGroupId lender = all.get(next);
       return lenders
           .lend(lender, request)
           .handle(
@@ -368,7 +369,7 @@ public final class SpaceBorrower {
           .thenCompose(answer -> answer);
     }
 
-    private CompletableFuture<LenderResponse> hold(GroupId lender, Loan loan) {
+    private CompletableFuture<LenderResponse> hold(RaftGroupId lender, Loan loan) {
       log.debug(
           "group {}: borrowing {} ranges from group {}", group.id(), loan.getRangesCount(), lender);
       BorrowBlocks borrow =
@@ -402,7 +403,7 @@ public final class SpaceBorrower {
     private CompletableFuture<@Nullable Void> returnBorrowed(List<BlockRange> free) {
       Map<Integer, List<BlockRange>> byLender = new HashMap<>();
       for (BlockRange range : free) {
-        HeldBlockGroup held = rows.heldBlockGroup(SpaceRows.groupOf(range.address()));
+        HeldBlockGroup held = rows.heldBlockGroup(VolumeSpaceRows.groupOf(range.address()));
         if (held != null) {
           byLender.computeIfAbsent(held.getLender(), lender -> new ArrayList<>()).add(range);
         }
@@ -410,7 +411,7 @@ public final class SpaceBorrower {
       // Record the loan numbers first: they are stored in the rows that the return deletes.
       byLender.keySet().forEach(lender -> recordLoanNumber(lender, lastNumber(lender)));
       ReturnBorrowed.Builder back = ReturnBorrowed.newBuilder().setFileSystem(fileSystem);
-      free.forEach(range -> back.addRanges(BlockRanges.message(range)));
+      free.forEach(range -> back.addRanges(BlockRangeProtoConverter.message(range)));
       return group
           .proposeNow(leadership, LogEntry.newBuilder().setReturnBorrowed(back))
           .thenCompose(
@@ -444,8 +445,8 @@ public final class SpaceBorrower {
               .setFileSystem(fileSystem)
               .setBorrower(group.id().value())
               .setNumberMax(numbers.getOrDefault(lender, 0L));
-      ranges.forEach(range -> end.addRanges(BlockRanges.message(range)));
-      return lenders.end(new GroupId(lender), end.build());
+      ranges.forEach(range -> end.addRanges(BlockRangeProtoConverter.message(range)));
+      return lenders.end(new RaftGroupId(lender), end.build());
     }
 
     // ---- lost loans ----
@@ -460,7 +461,7 @@ public final class SpaceBorrower {
               allOf(lenders.others(fileSystem, group.id()).stream().map(this::reconcile).toList()));
     }
 
-    private CompletableFuture<@Nullable Void> reconcile(GroupId lender) {
+    private CompletableFuture<@Nullable Void> reconcile(RaftGroupId lender) {
       RenewLoans.Builder renew =
           RenewLoans.newBuilder().setFileSystem(fileSystem).setBorrower(group.id().value());
       return lenders
@@ -482,7 +483,7 @@ public final class SpaceBorrower {
               });
     }
 
-    private CompletableFuture<@Nullable Void> returnLost(GroupId lender, Loan renewed) {
+    private CompletableFuture<@Nullable Void> returnLost(RaftGroupId lender, Loan renewed) {
       recordLoanNumber(lender.value(), renewed.getNumber());
       List<BlockRange> lost = lost(lender, renewed);
       if (lost.isEmpty()) {
@@ -497,8 +498,8 @@ public final class SpaceBorrower {
     }
 
     /** Returns the ranges that are lent but not recorded in the rows. */
-    private List<BlockRange> lost(GroupId lender, Loan lent) {
-      return BlockRanges.of(lent.getRangesList()).stream()
+    private List<BlockRange> lost(RaftGroupId lender, Loan lent) {
+      return BlockRangeProtoConverter.of(lent.getRangesList()).stream()
           .flatMap(range -> rows.notBorrowed(lender.value(), range).stream())
           .sorted(Comparator.naturalOrder())
           .toList();

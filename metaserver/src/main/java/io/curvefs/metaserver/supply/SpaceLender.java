@@ -1,12 +1,12 @@
 package io.curvefs.metaserver.supply;
 
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.BlockRanges;
-import io.curvefs.metaserver.state.SpaceRows;
-import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HeldBlockGroup;
@@ -42,7 +42,7 @@ public final class SpaceLender {
    * @param readers the executor for large row scans
    */
   public static CompletableFuture<Loan> lend(
-      DataGroup group, LeaderState leadership, AskLoan request, Executor readers) {
+      MetadataRaftGroup group, LeaderState leadership, AskLoan request, Executor readers) {
     VolumePool pool =
         new VolumePool(
             request.getFileSystem(), request.getPoolSet(), VolumeSet.of(request.getVolumesList()));
@@ -69,7 +69,7 @@ public final class SpaceLender {
         LendBlocks.newBuilder()
             .setFileSystem(request.getFileSystem())
             .setBorrower(request.getBorrower())
-            .addAllRanges(ranges.stream().map(BlockRanges::message).toList());
+            .addAllRanges(ranges.stream().map(BlockRangeProtoConverter::message).toList());
     return group
         .proposeNow(leadership, LogEntry.newBuilder().setLendBlocks(lend))
         .thenApply(
@@ -78,12 +78,12 @@ public final class SpaceLender {
                     ? loan(
                         group,
                         request.getFileSystem(),
-                        new SpaceRows.LentBlocks(ranges, outcome.getNumber()))
+                        new VolumeSpaceRows.LentBlocks(ranges, outcome.getNumber()))
                     : Loan.getDefaultInstance());
   }
 
   private static Loan.Prospect prospect(
-      DataGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
+      MetadataRaftGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
     if (leadership.space().freeBorrowed(pool) > 0) {
       leadership.space().requestReturn(pool);
       return Loan.Prospect.COMES_BACK;
@@ -91,8 +91,8 @@ public final class SpaceLender {
     if (leadership.space().free(pool) > 0) {
       return Loan.Prospect.COMES_BACK; // blocks were freed after the allocation attempt
     }
-    try (StateStore.RowSnapshot now = group.raft().freezeRows()) {
-      ReclaimableSpace resting = new ReclaimableSpace(now, leadership.opens(), pool);
+    try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+      ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
       if (resting.hasFree(1)) {
         return Loan.Prospect.COMES_BACK;
       }
@@ -113,11 +113,14 @@ public final class SpaceLender {
     return Loan.Prospect.IN_TRASH;
   }
 
-  private static Loan loan(DataGroup group, int fileSystem, SpaceRows.LentBlocks lent) {
+  private static Loan loan(
+      MetadataRaftGroup group, int fileSystem, VolumeSpaceRows.LentBlocks lent) {
     Loan.Builder loan = Loan.newBuilder().setNumber(lent.lastNumber());
-    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+    VolumeSpaceRows rows = new VolumeSpaceRows(group.rows(), fileSystem);
     LongStream addresses =
-        lent.ranges().stream().mapToLong(range -> SpaceRows.groupOf(range.address())).distinct();
+        lent.ranges().stream()
+            .mapToLong(range -> VolumeSpaceRows.groupOf(range.address()))
+            .distinct();
     for (long address : addresses.toArray()) {
       HeldBlockGroup held = rows.heldBlockGroup(address);
       if (held != null) {
@@ -128,15 +131,15 @@ public final class SpaceLender {
                 .setPoolSet(held.getPoolSet()));
       }
     }
-    lent.ranges().forEach(range -> loan.addRanges(BlockRanges.message(range)));
+    lent.ranges().forEach(range -> loan.addRanges(BlockRangeProtoConverter.message(range)));
     return loan.build();
   }
 
   /** Lists the blocks lent to a borrower and, if requested, gives them all a new loan number. */
   public static CompletableFuture<Loan> renew(
-      DataGroup group, LeaderState leadership, RenewLoans renew) {
+      MetadataRaftGroup group, LeaderState leadership, RenewLoans renew) {
     int fileSystem = renew.getFileSystem();
-    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+    VolumeSpaceRows rows = new VolumeSpaceRows(group.rows(), fileSystem);
     if (renew.getOnlyList()) {
       return group
           .barrier(leadership)

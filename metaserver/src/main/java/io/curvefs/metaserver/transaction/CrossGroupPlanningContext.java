@@ -2,10 +2,10 @@ package io.curvefs.metaserver.transaction;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.proto.Dentry;
@@ -29,7 +29,7 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
   private final boolean renameLock;
 
   CrossGroupPlanningContext(
-      DataGroup home,
+      MetadataRaftGroup home,
       LeaderState leadership,
       PartitionPlacement placement,
       int fileSystem,
@@ -47,18 +47,18 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
   }
 
   @Override
-  @Nullable Inode remoteInode(InodeId id) throws StatusException {
+  @Nullable Inode remoteInode(InodeId id) throws ErrorCodeException {
     ParticipateReply seen = readRemote(id, ByteString.EMPTY);
     return seen.hasInode() ? seen.getInode() : null;
   }
 
   @Override
-  @Nullable Dentry remoteDentry(InodeId parent, ByteString name) throws StatusException {
+  @Nullable Dentry remoteDentry(InodeId parent, ByteString name) throws ErrorCodeException {
     ParticipateReply seen = readRemote(parent, name);
     return seen.hasDentry() ? seen.getDentry() : null;
   }
 
-  private ParticipateReply readRemote(InodeId inode, ByteString name) throws StatusException {
+  private ParticipateReply readRemote(InodeId inode, ByteString name) throws ErrorCodeException {
     LookAt lookAt =
         LookAt.newBuilder().setFileSystem(fileSystem).setInode(inode.value()).setName(name).build();
     return GroupResponseWaiter.awaitRemote(
@@ -74,8 +74,8 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
    */
   @Override
   public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, AllocationRequest want)
-      throws StatusException {
-    throw new StatusException(ErrorCode.BAD_REQUEST, "the file is in another group");
+      throws ErrorCodeException {
+    throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the file is in another group");
   }
 
   @Override

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -13,9 +13,9 @@ import java.util.concurrent.CompletableFuture;
 @FunctionalInterface
 public interface GroupLeaderClient {
   /**
-   * Sends a request. The future fails with a {@link io.curvefs.error.StatusException} if no leader
-   * responds before the deadline.
+   * Sends a request. The future fails with a {@link io.curvefs.error.ErrorCodeException} if no
+   * leader responds before the deadline.
    */
   CompletableFuture<ParticipateReply> send(
-      GroupId group, ParticipateRequest request, Deadline deadline);
+      RaftGroupId group, ParticipateRequest request, Deadline deadline);
 }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.transaction;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
@@ -13,13 +13,13 @@ final class GroupResponseWaiter {
 
   /**
    * Waits for another group's response. A timeout or leader change is thrown as a {@link
-   * StatusException}.
+   * ErrorCodeException}.
    */
-  static <T> T awaitRemote(CompletableFuture<T> response) throws StatusException {
+  static <T> T awaitRemote(CompletableFuture<T> response) throws ErrorCodeException {
     try {
       return awaitLocal(response);
     } catch (NotLeaderException e) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BUSY, "a leader change is in progress, or the metaserver is stopping");
     }
   }
@@ -31,12 +31,12 @@ final class GroupResponseWaiter {
    * @throws NotLeaderException also if this server is stopping; the outcome is unknown
    */
   static <T> T awaitLocal(CompletableFuture<T> response)
-      throws StatusException, NotLeaderException {
+      throws ErrorCodeException, NotLeaderException {
     try {
       return response.get();
     } catch (ExecutionException e) {
       Throwable cause = RpcErrors.unwrap(e);
-      if (cause instanceof StatusException refused) {
+      if (cause instanceof ErrorCodeException refused) {
         throw refused;
       }
       if (cause instanceof NotLeaderException notLeader) {

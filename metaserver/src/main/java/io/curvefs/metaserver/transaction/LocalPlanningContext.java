@@ -1,23 +1,23 @@
 package io.curvefs.metaserver.transaction;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
 import io.curvefs.metaserver.operation.CrossGroupReadException;
-import io.curvefs.metaserver.operation.PlanningContext;
+import io.curvefs.metaserver.operation.MutationPlanningContext;
 import io.curvefs.metaserver.operation.RowLockedException;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.NamespaceRows;
-import io.curvefs.metaserver.state.SpaceRows;
 import io.curvefs.metaserver.state.TransactionLocks;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
@@ -34,8 +34,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** The planner's read view of the local Raft group only. Never blocks. */
-public class LocalPlanningContext implements PlanningContext {
-  private final DataGroup group;
+public class LocalPlanningContext implements MutationPlanningContext {
+  private final MetadataRaftGroup group;
   private final LeaderState leadership;
   private final PartitionPlacement placement;
   private final int fileSystem;
@@ -49,7 +49,7 @@ public class LocalPlanningContext implements PlanningContext {
    * @param session the session that sent the request
    */
   public LocalPlanningContext(
-      DataGroup group,
+      MetadataRaftGroup group,
       LeaderState leadership,
       PartitionPlacement placement,
       int fileSystem,
@@ -65,12 +65,12 @@ public class LocalPlanningContext implements PlanningContext {
   }
 
   @Override
-  public final boolean isLocal(int partition) throws StatusException {
+  public final boolean isLocal(int partition) throws ErrorCodeException {
     return placement.groupOf(fileSystem, partition).equals(group.id());
   }
 
   @Override
-  public @Nullable Inode inode(InodeId id) throws StatusException, CannotPlanYetException {
+  public @Nullable Inode inode(InodeId id) throws ErrorCodeException, CannotPlanYetException {
     if (!isLocal(id.partition())) {
       return remoteInode(id);
     }
@@ -80,7 +80,7 @@ public class LocalPlanningContext implements PlanningContext {
 
   @Override
   public @Nullable Dentry dentry(InodeId parent, ByteString name)
-      throws StatusException, CannotPlanYetException {
+      throws ErrorCodeException, CannotPlanYetException {
     if (!isLocal(parent.partition())) {
       return remoteDentry(parent, name);
     }
@@ -94,12 +94,12 @@ public class LocalPlanningContext implements PlanningContext {
     }
   }
 
-  @Nullable Inode remoteInode(InodeId id) throws StatusException, CannotPlanYetException {
+  @Nullable Inode remoteInode(InodeId id) throws ErrorCodeException, CannotPlanYetException {
     throw new CrossGroupReadException();
   }
 
   @Nullable Dentry remoteDentry(InodeId parent, ByteString name)
-      throws StatusException, CannotPlanYetException {
+      throws ErrorCodeException, CannotPlanYetException {
     throw new CrossGroupReadException();
   }
 
@@ -114,7 +114,7 @@ public class LocalPlanningContext implements PlanningContext {
   }
 
   @Override
-  public long newInode(int partition) throws StatusException {
+  public long newInode(int partition) throws ErrorCodeException {
     return isLocal(partition)
         ? leadership.inodes().allocate(fileSystem, partition).value()
         : (long) partition << InodeId.PARTITION_SHIFT;
@@ -131,7 +131,7 @@ public class LocalPlanningContext implements PlanningContext {
   }
 
   @Override
-  public int choosePartition() throws StatusException {
+  public int choosePartition() throws ErrorCodeException {
     return placement.choosePartition(fileSystem);
   }
 
@@ -141,7 +141,7 @@ public class LocalPlanningContext implements PlanningContext {
   }
 
   @Override
-  public @Nullable VolumeStorage volumes() throws StatusException {
+  public @Nullable VolumeStorage volumes() throws ErrorCodeException {
     return placement.volumes(fileSystem);
   }
 
@@ -152,12 +152,12 @@ public class LocalPlanningContext implements PlanningContext {
 
   @Override
   public boolean isReserved(BlockRange range) {
-    return new SpaceRows(group.rows(), fileSystem).isReserved(session, range);
+    return new VolumeSpaceRows(group.rows(), fileSystem).isReserved(session, range);
   }
 
   @Override
   public boolean mayBeOpen(InodeId id) {
-    return leadership.opens().mayBeOpen(new OpenFileTable.FileKey(fileSystem, id));
+    return leadership.opens().mayBeOpen(new SessionOpenInodeTracker.FileKey(fileSystem, id));
   }
 
   @Override
@@ -172,7 +172,7 @@ public class LocalPlanningContext implements PlanningContext {
 
   @Override
   public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, AllocationRequest want)
-      throws StatusException, CannotPlanYetException {
+      throws ErrorCodeException, CannotPlanYetException {
     List<BlockRange> taken =
         leadership.space().allocate(new VolumePool(fileSystem, poolSet, volumes), want);
     if (taken.isEmpty()) {
@@ -186,7 +186,7 @@ public class LocalPlanningContext implements PlanningContext {
    * clock may be off by years.
    */
   @Override
-  public @Nullable Trashed trash(InodeId parent, ByteString name) throws StatusException {
+  public @Nullable Trashed trash(InodeId parent, ByteString name) throws ErrorCodeException {
     if (placement.trashSeconds(fileSystem) == 0) {
       return null;
     }

@@ -3,9 +3,9 @@ package io.curvefs.metaserver.transaction;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.state.TransactionLocks;
@@ -40,7 +40,7 @@ public final class ParticipantRequestHandler {
    * @param readers the executor for large row scans
    */
   public static CompletableFuture<ParticipateReply> handle(
-      DataGroup group, ParticipateRequest request, Executor readers) {
+      MetadataRaftGroup group, ParticipateRequest request, Executor readers) {
     LeaderState leadership = group.leadership();
     if (leadership == null) {
       return CompletableFuture.failedFuture(new NotLeaderException(null));
@@ -86,7 +86,7 @@ public final class ParticipantRequestHandler {
     };
   }
 
-  private static boolean isOrphan(DataGroup group, OpenFileTable.FileKey file) {
+  private static boolean isOrphan(MetadataRaftGroup group, SessionOpenInodeTracker.FileKey file) {
     return group.rows().get(RowKeys.orphan(file.fileSystem(), file.inode().value())) != null;
   }
 
@@ -101,7 +101,7 @@ public final class ParticipantRequestHandler {
   }
 
   private static CompletableFuture<ParticipateReply> propose(
-      DataGroup group, LeaderState leadership, LogEntry.Builder entry) {
+      MetadataRaftGroup group, LeaderState leadership, LogEntry.Builder entry) {
     return toReply(group.propose(leadership, entry.build()));
   }
 
@@ -114,7 +114,7 @@ public final class ParticipantRequestHandler {
    * stops being undecided.
    */
   private static ParticipateReply status(
-      DataGroup group, LeaderState leadership, TransactionId id) {
+      MetadataRaftGroup group, LeaderState leadership, TransactionId id) {
     ParticipateReply.TransactionStatus status;
     if (leadership.isUndecided(id)) {
       status = ParticipateReply.TransactionStatus.RUNNING;
@@ -126,7 +126,7 @@ public final class ParticipantRequestHandler {
     return ParticipateReply.newBuilder().setStatus(status).build();
   }
 
-  private static CompletableFuture<ParticipateReply> readRow(DataGroup group, LookAt look) {
+  private static CompletableFuture<ParticipateReply> readRow(MetadataRaftGroup group, LookAt look) {
     NamespaceRows namespace = new NamespaceRows(group.rows(), look.getFileSystem());
     InodeId id = new InodeId(look.getInode());
     byte[] key =

@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.transaction;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
 import io.curvefs.metaserver.operation.MutationPlan;
@@ -77,16 +77,16 @@ public final class TransactionDriver {
    * Executes a request, retrying on conflicts.
    *
    * @return the outcome of the decision entry
-   * @throws StatusException with the operation's errno, or BUSY if the deadline expires first
+   * @throws ErrorCodeException with the operation's errno, or BUSY if the deadline expires first
    * @throws NotLeaderException if the home group's leader has changed; the outcome is then unknown
    */
   public Outcome run(
-      DataGroup home,
+      MetadataRaftGroup home,
       LeaderState leadership,
       MutateRequest request,
       RequestId requestId,
       Deadline deadline)
-      throws StatusException, NotLeaderException {
+      throws ErrorCodeException, NotLeaderException {
     for (int attempt = 0; ; attempt++) {
       TransactionAttempt transaction =
           new TransactionAttempt(home, leadership, request, requestId, deadline);
@@ -98,34 +98,34 @@ public final class TransactionDriver {
     }
   }
 
-  private void backOff(int attempt, Deadline deadline) throws StatusException {
+  private void backOff(int attempt, Deadline deadline) throws ErrorCodeException {
     if (deadline.hasPassed()) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.BUSY, "concurrent changes to the same directory entries are in progress");
     }
     try {
       TimeUnit.MILLISECONDS.sleep(1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
     }
   }
 
   /** One attempt, which runs as a separate transaction. */
   private final class TransactionAttempt {
-    private final DataGroup home;
+    private final MetadataRaftGroup home;
     private final LeaderState leadership;
     private final MutateRequest request;
     private final RequestId requestId;
     private final Deadline deadline;
     private final int fileSystem;
     private final TransactionId id;
-    private final Set<GroupId> prepared = new LinkedHashSet<>();
+    private final Set<RaftGroupId> prepared = new LinkedHashSet<>();
     private int parts;
     private boolean renameLock;
 
     TransactionAttempt(
-        DataGroup home,
+        MetadataRaftGroup home,
         LeaderState leadership,
         MutateRequest request,
         RequestId requestId,
@@ -140,22 +140,22 @@ public final class TransactionDriver {
     }
 
     /** Returns empty after a conflict; the caller then retries. */
-    Optional<Outcome> run() throws StatusException, NotLeaderException {
+    Optional<Outcome> run() throws ErrorCodeException, NotLeaderException {
       boolean inDoubt = false;
       boolean committed = false;
       try {
         MutationPlan plan = plan();
         if (plan.needsRenameLock()) {
-          GroupId ofRoot = placement.groupOf(fileSystem, InodeId.ROOT.partition());
+          RaftGroupId ofRoot = placement.groupOf(fileSystem, InodeId.ROOT.partition());
           if (prepare(ofRoot, List.of(LOCK)).getKind() != Outcome.Kind.APPLIED) {
             return Optional.empty();
           }
           renameLock = true;
           plan = plan();
         }
-        Map<GroupId, List<Effect>> byGroup = byGroup(plan);
+        Map<RaftGroupId, List<Effect>> byGroup = byGroup(plan);
         List<Effect> ours = byGroup.remove(home.id());
-        for (Map.Entry<GroupId, List<Effect>> theirs : byGroup.entrySet()) {
+        for (Map.Entry<RaftGroupId, List<Effect>> theirs : byGroup.entrySet()) {
           Outcome ready = prepare(theirs.getKey(), theirs.getValue());
           if (ready.getKind() != Outcome.Kind.APPLIED) {
             return Optional.empty();
@@ -176,7 +176,7 @@ public final class TransactionDriver {
         };
       } catch (CannotPlanYetException e) {
         return Optional.empty();
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         inDoubt = false; // rejected before it reached the log
         if (home.leadership() != leadership) {
           throw new NotLeaderException(null); // the new leader can execute it
@@ -192,7 +192,7 @@ public final class TransactionDriver {
       }
     }
 
-    private MutationPlan plan() throws StatusException, CannotPlanYetException {
+    private MutationPlan plan() throws ErrorCodeException, CannotPlanYetException {
       return MutationPlanner.plan(
           request,
           new CrossGroupPlanningContext(
@@ -207,8 +207,8 @@ public final class TransactionDriver {
               renameLock));
     }
 
-    private Map<GroupId, List<Effect>> byGroup(MutationPlan plan) throws StatusException {
-      Map<GroupId, List<Effect>> byGroup = new LinkedHashMap<>();
+    private Map<RaftGroupId, List<Effect>> byGroup(MutationPlan plan) throws ErrorCodeException {
+      Map<RaftGroupId, List<Effect>> byGroup = new LinkedHashMap<>();
       for (MutationPlan.PartitionEffect step : plan.steps()) {
         byGroup
             .computeIfAbsent(
@@ -218,7 +218,7 @@ public final class TransactionDriver {
       return byGroup;
     }
 
-    private Outcome prepare(GroupId group, List<Effect> effects) throws StatusException {
+    private Outcome prepare(RaftGroupId group, List<Effect> effects) throws ErrorCodeException {
       PrepareTransaction prepare =
           PrepareTransaction.newBuilder()
               .setId(id)

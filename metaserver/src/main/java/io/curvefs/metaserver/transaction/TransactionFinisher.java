@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -50,7 +50,7 @@ public final class TransactionFinisher {
    * Prepared transactions seen in the previous round, by group. They are old enough to be queried
    * in the next round.
    */
-  private final Map<GroupId, Set<TransactionId>> seenPrepared = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, Set<TransactionId>> seenPrepared = new ConcurrentHashMap<>();
 
   public TransactionFinisher(GroupLeaderClient groups) {
     this.groups = groups;
@@ -60,10 +60,10 @@ public final class TransactionFinisher {
    * Notifies all participants asynchronously. {@link #resume} retries those that are unreachable.
    */
   void finish(
-      DataGroup home,
+      MetadataRaftGroup home,
       LeaderState leadership,
       FinishTransaction finish,
-      List<GroupId> participants) {
+      List<RaftGroupId> participants) {
     if (!finishing.add(finish.getId())) {
       return;
     }
@@ -92,13 +92,13 @@ public final class TransactionFinisher {
    * the log. The outcome is queried from the home group's next leader. {@link #resume} retries
    * participants that are unreachable.
    */
-  void finishInDoubt(TransactionId id, List<GroupId> participants) {
+  void finishInDoubt(TransactionId id, List<RaftGroupId> participants) {
     if (!participants.isEmpty()) {
       finishInDoubt(id, participants, Deadline.in(FINISH_MAX));
     }
   }
 
-  private void finishInDoubt(TransactionId id, List<GroupId> participants, Deadline deadline) {
+  private void finishInDoubt(TransactionId id, List<RaftGroupId> participants, Deadline deadline) {
     status(id, deadline)
         .thenAccept(
             status -> {
@@ -117,7 +117,7 @@ public final class TransactionFinisher {
   private CompletableFuture<TransactionStatus> status(TransactionId id, Deadline deadline) {
     return groups
         .send(
-            new GroupId(id.getHomeGroup()),
+            new RaftGroupId(id.getHomeGroup()),
             ParticipateRequest.newBuilder().setStatus(id).build(),
             deadline)
         .thenApply(ParticipateReply::getStatus);
@@ -142,14 +142,14 @@ public final class TransactionFinisher {
    * Resumes transactions that are decided but not finished. Called periodically on each group's
    * leader.
    */
-  public void resume(DataGroup group, LeaderState leadership) {
+  public void resume(MetadataRaftGroup group, LeaderState leadership) {
     for (Row row : group.rows().scan(RowKeys.decisions(), null, ROWS_PER_ROUND)) {
       Decision decision = RowView.parse(row.value(), Decision.parser());
       finish(
           group,
           leadership,
           FinishTransaction.newBuilder().setId(decision.getId()).setCommit(true).build(),
-          decision.getParticipantsList().stream().map(GroupId::new).toList());
+          decision.getParticipantsList().stream().map(RaftGroupId::new).toList());
     }
   }
 
@@ -157,7 +157,7 @@ public final class TransactionFinisher {
    * Resolves prepared transactions whose driver is gone. Called frequently on each group's leader;
    * the second call that finds a transaction prepared queries its home group.
    */
-  public void resolve(DataGroup group, LeaderState leadership) {
+  public void resolve(MetadataRaftGroup group, LeaderState leadership) {
     Set<TransactionId> now = leadership.prepared();
     Set<TransactionId> before = seenPrepared.put(group.id(), now);
     if (before != null) {
@@ -168,7 +168,7 @@ public final class TransactionFinisher {
   }
 
   /** Commits or aborts a prepared transaction according to its home group's decision. */
-  private void resolve(DataGroup group, LeaderState leadership, TransactionId id) {
+  private void resolve(MetadataRaftGroup group, LeaderState leadership, TransactionId id) {
     status(id, Deadline.in(FINISH_MAX))
         .thenAccept(
             status -> {
@@ -181,7 +181,7 @@ public final class TransactionFinisher {
         .whenComplete(
             (done, failure) -> {
               querying.remove(id);
-              if (failure != null && !(RpcErrors.unwrap(failure) instanceof StatusException)) {
+              if (failure != null && !(RpcErrors.unwrap(failure) instanceof ErrorCodeException)) {
                 log.warn("group {}: cannot resolve transaction {}", group.id(), id, failure);
               }
             });

@@ -2,9 +2,9 @@ package io.curvefs.metaserver.auth;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
@@ -88,7 +88,7 @@ final class AuthenticatedServers implements AutoCloseable {
             8 << 20,
             8 << 20,
             new RaftSettings(800, 3600, 0, 5_000),
-            new AccessConfig(open, tokenFile(id)));
+            new ClusterKeyConfig(open, tokenFile(id)));
     running.put(id, MetaServer.start(config, new SimpleMeterRegistry(), waiting, why -> {}));
   }
 
@@ -122,7 +122,7 @@ final class AuthenticatedServers implements AutoCloseable {
     try {
       call(client, id, method, request);
       return null;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return e.errorCode();
     } catch (NotLeaderException e) {
       return ErrorCode.NOT_LEADER;

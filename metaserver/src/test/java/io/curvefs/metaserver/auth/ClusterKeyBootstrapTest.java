@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.metaserver.node.DataDirectory;
-import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloReply;
@@ -84,7 +84,7 @@ class ClusterKeyBootstrapTest {
       }
 
       servers.stop(2);
-      DiskFiles.deleteTree(servers.data(2));
+      MetaserverLocalFiles.deleteTree(servers.data(2));
       Path kept = Files.move(servers.tokenFile(2), directory.resolve("kept"));
       assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin token");
       Files.move(kept, servers.tokenFile(2));

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
@@ -44,7 +44,7 @@ class BackupServiceTest {
     backups =
         new BackupService(
             ServerInfo.getDefaultInstance(),
-            id -> id.equals(new GroupId(1)) ? group.group().raft() : null,
+            id -> id.equals(new RaftGroupId(1)) ? group.group().raft() : null,
             Runnable::run,
             clock::get,
             Executors.newSingleThreadScheduledExecutor());

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.balance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
@@ -53,7 +53,7 @@ class BalancerTest {
     group(4, 300, 2, 1, 3);
     group(5, 900, 3, 1, 2);
 
-    assertThat(plan()).hasSize(1).allMatch(step -> step.group().equals(new GroupId(2)));
+    assertThat(plan()).hasSize(1).allMatch(step -> step.group().equals(new RaftGroupId(2)));
   }
 
   @Test
@@ -92,7 +92,7 @@ class BalancerTest {
     groups.clear();
     servers(3);
     for (int i = 1; i <= 4; i++) {
-      groups.add(new GroupView(new GroupId(i), ids(1, 2, 3), id(1), Set.of(id(2)), load(100)));
+      groups.add(new GroupView(new RaftGroupId(i), ids(1, 2, 3), id(1), Set.of(id(2)), load(100)));
     }
     assertThat(plan()).hasSize(1).allMatch(step -> ((MoveLeader) step).to().equals(id(3)));
   }
@@ -122,7 +122,7 @@ class BalancerTest {
 
     assertThat(plan())
         .containsExactly(
-            new MoveReplica(new GroupId(1), id(3), id(4), "server 3 is silent for 12 minutes"));
+            new MoveReplica(new RaftGroupId(1), id(3), id(4), "server 3 is silent for 12 minutes"));
   }
 
   @Test
@@ -158,7 +158,7 @@ class BalancerTest {
 
     assertThat(plan())
         .containsExactly(
-            new MoveReplica(new GroupId(1), id(1), id(4), "server 1 is leaving the cluster"));
+            new MoveReplica(new RaftGroupId(1), id(1), id(4), "server 1 is leaving the cluster"));
   }
 
   @Test
@@ -177,7 +177,7 @@ class BalancerTest {
     servers(3);
     group(1, 100, 1, 2, 3);
     assertThat(Balancer.groupsWithoutReplacement(picture(), limits, id(3)))
-        .containsExactly(new GroupId(1));
+        .containsExactly(new RaftGroupId(1));
 
     server(4, "", LONG, Duration.ZERO, false);
 
@@ -258,7 +258,7 @@ class BalancerTest {
 
     assertThat(plan())
         .containsExactly(
-            new MoveReplica(new GroupId(1), id(2), id(4), "replicas share a zone or a host"));
+            new MoveReplica(new RaftGroupId(1), id(2), id(4), "replicas share a zone or a host"));
   }
 
   @Test
@@ -281,7 +281,11 @@ class BalancerTest {
       long bytes = 2L << 30;
       groups.add(
           new GroupView(
-              new GroupId(i), ids(1, 2, 3), id(1), Set.of(), new ReplicaCost(100, 1000, bytes)));
+              new RaftGroupId(i),
+              ids(1, 2, 3),
+              id(1),
+              Set.of(),
+              new ReplicaCost(100, 1000, bytes)));
     }
     servers.set(2, withFree(servers.get(2), DISK / 10));
 
@@ -370,7 +374,11 @@ class BalancerTest {
   private void group(int id, double operationsPerSecond, Integer... members) {
     groups.add(
         new GroupView(
-            new GroupId(id), ids(members), id(members[0]), Set.of(), load(operationsPerSecond)));
+            new RaftGroupId(id),
+            ids(members),
+            id(members[0]),
+            Set.of(),
+            load(operationsPerSecond)));
   }
 
   private static ReplicaCost load(double operationsPerSecond) {

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.balance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
@@ -37,7 +37,7 @@ class GroupPlacementTest {
   }
 
   private void group(List<ServerId> members, boolean isLed) {
-    GroupId id = new GroupId(groups.size());
+    RaftGroupId id = new RaftGroupId(groups.size());
     groups.add(
         new GroupView(
             id, members, isLed ? members.get(0) : null, Set.of(), new ReplicaCost(0, 0, 0)));

@@ -28,7 +28,7 @@ final class OriginalPolicy {
 
   static List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits) {
     BalanceModel cluster = new BalanceModel(picture, limits);
-    InFlightMoves underWay = new InFlightMoves(cluster, picture.inFlight());
+    InFlightRebalanceSteps underWay = new InFlightRebalanceSteps(cluster, picture.inFlight());
     recover(cluster, underWay);
     int begun = underWay.started().size();
     moveReplica(cluster, underWay, begun);
@@ -36,7 +36,7 @@ final class OriginalPolicy {
     return List.copyOf(underWay.started());
   }
 
-  private static void recover(BalanceModel cluster, InFlightMoves underWay) {
+  private static void recover(BalanceModel cluster, InFlightRebalanceSteps underWay) {
     for (GroupView group : cluster.groups()) {
       List<ServerId> lost = group.members().stream().filter(cluster::isLost).toList();
       if (lost.isEmpty() || !cluster.hasMajority(group.members())) {
@@ -62,7 +62,8 @@ final class OriginalPolicy {
     }
   }
 
-  private static void moveReplica(BalanceModel cluster, InFlightMoves underWay, int begun) {
+  private static void moveReplica(
+      BalanceModel cluster, InFlightRebalanceSteps underWay, int begun) {
     Map<String, List<ServerView>> zones =
         cluster.servers().stream()
             .filter(server -> cluster.isStable(server.id()))
@@ -86,7 +87,7 @@ final class OriginalPolicy {
   }
 
   private static void moveAny(
-      BalanceModel cluster, InFlightMoves underWay, ServerView from, ServerView to) {
+      BalanceModel cluster, InFlightRebalanceSteps underWay, ServerView from, ServerView to) {
     cluster.groups().stream()
         .filter(group -> cluster.isHealthy(group) && !underWay.isChanging(group.id()))
         .filter(group -> group.members().contains(from.id()))
@@ -96,7 +97,7 @@ final class OriginalPolicy {
             group -> underWay.begin(new MoveReplica(group.id(), from.id(), to.id(), "uneven")));
   }
 
-  private static void moveLeader(BalanceModel cluster, InFlightMoves underWay) {
+  private static void moveLeader(BalanceModel cluster, InFlightRebalanceSteps underWay) {
     Map<ServerId, Double> surplus = new TreeMap<>(Comparator.comparingInt(ServerId::value));
     for (ServerView server : cluster.servers()) {
       if (cluster.isStable(server.id())) {

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.balance;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
@@ -57,7 +57,7 @@ final class SimulatedCluster {
   private final Policy policy;
   private final Random random;
   private final Map<ServerId, Machine> machines = new LinkedHashMap<>();
-  private final Map<GroupId, GroupView> groups = new LinkedHashMap<>();
+  private final Map<RaftGroupId, GroupView> groups = new LinkedHashMap<>();
   private final List<Begun> underWay = new ArrayList<>();
   private int now = 100_000;
   private int lastServer;
@@ -81,7 +81,7 @@ final class SimulatedCluster {
   }
 
   void form(ReplicaCost load, List<ServerId> members) {
-    GroupId id = new GroupId(groups.size() + 1);
+    RaftGroupId id = new RaftGroupId(groups.size() + 1);
     groups.put(id, new GroupView(id, members, members.get(0), Set.of(), load));
   }
 
@@ -129,7 +129,7 @@ final class SimulatedCluster {
     return machines.get(id);
   }
 
-  private GroupView group(GroupId id) {
+  private GroupView group(RaftGroupId id) {
     return groups.get(id);
   }
 

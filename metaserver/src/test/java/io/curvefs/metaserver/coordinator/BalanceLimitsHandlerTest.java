@@ -28,7 +28,7 @@ class BalanceLimitsHandlerTest {
 
   private void apply(CoordinatorChange.Builder change) {
     WriteSet changes = new WriteSet(rows);
-    new CoordinatorReplica()
+    new CoordinatorStateMachine()
         .apply(LogEntry.newBuilder().setCoordinator(change).build(), ++index, changes);
     rows.write(changes);
   }

@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
@@ -58,16 +58,16 @@ class ClusterCareTest {
 
   @TempDir private Path directory;
 
-  private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
   private final AtomicLong nanoTime = new AtomicLong();
   private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
   private final ScheduledExecutorService movesThread = Executors.newSingleThreadScheduledExecutor();
   private RaftHost host;
-  private RaftGroup<CoordinatorOutcome> raft;
+  private RaftGroupReplica<CoordinatorOutcome> raft;
   private Coordinator coordinator;
   private ReplicaMover moves;
   private ServerDrainer leaving;
-  private BalanceJobs jobs;
+  private BalanceStepExecutor jobs;
 
   /** Those that report. */
   private final Set<Integer> up = new TreeSet<>();
@@ -93,12 +93,17 @@ class ClusterCareTest {
             m -> {});
     raft =
         host.startGroup(
-            new GroupId(0), directory, List.of(address), new CoordinatorReplica(), kind -> {});
+            new RaftGroupId(0),
+            directory,
+            List.of(address),
+            new CoordinatorStateMachine(),
+            kind -> {});
     coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
     coordinator.attachReplica(raft);
     moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
     leaving = new ServerDrainer(coordinator, moves);
-    jobs = new BalanceJobs(coordinator, this::steer, moves, leaving, WallClock.SYSTEM, thread);
+    jobs =
+        new BalanceStepExecutor(coordinator, this::steer, moves, leaving, WallClock.SYSTEM, thread);
     while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(100_000);
     }
@@ -148,12 +153,12 @@ class ClusterCareTest {
 
   /** Each group does at once what it is told. */
   private CompletableFuture<SteerReply> steer(
-      GroupId group, SteerRequest request, Deadline deadline) {
+      RaftGroupId group, SteerRequest request, Deadline deadline) {
     if (request.hasLead()) {
       if (isPartitioned) {
         failedTransfers++;
         return CompletableFuture.failedFuture(
-            new StatusException(ErrorCode.WRONG_STATE, "no route to the follower"));
+            new ErrorCodeException(ErrorCode.WRONG_STATE, "no route to the follower"));
       }
       leaders.put(group.value(), request.getLead().getId());
       return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());

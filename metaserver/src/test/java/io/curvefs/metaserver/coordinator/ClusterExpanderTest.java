@@ -3,8 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.Client;
@@ -57,9 +57,10 @@ class ClusterExpanderTest {
   private int broken;
 
   private CompletableFuture<ParticipateReply> ask(
-      GroupId group, ParticipateRequest request, Deadline deadline) {
+      RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     if (group.value() == broken) {
-      return CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "broken"));
+      return CompletableFuture.failedFuture(
+          new ErrorCodeException(ErrorCode.UNREACHABLE, "broken"));
     }
     int partition = request.getCreatePartition().getPartition();
     assertThat(made.getOrDefault(partition, group.value())).isEqualTo(group.value());
@@ -166,7 +167,7 @@ class ClusterExpanderTest {
     broken = 16;
     try {
       round();
-    } catch (StatusException e) { // the next round makes the same partition again
+    } catch (ErrorCodeException e) { // the next round makes the same partition again
       assertThat(e).hasMessage("broken");
     }
     assertThat(fileSystem().getPartitionGroupsCount()).isEqualTo(14);

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -46,7 +46,7 @@ abstract class CoordinatorFixture {
 
   LoneGroup group;
   Coordinator coordinator;
-  FileSystemJobs fileSystems;
+  CoordinatorJobRunner fileSystems;
   private SessionExpiryJob sessions;
   private CoordinatorService service;
 
@@ -70,8 +70,8 @@ abstract class CoordinatorFixture {
   /** What happens when rows are dropped. */
   volatile Runnable whenDropped = () -> {};
 
-  private final BucketAccess buckets =
-      new BucketAccess() {
+  private final CoordinatorBucketClient buckets =
+      new CoordinatorBucketClient() {
         @Override
         public ObjectStoreConfig claim(FileSystem fileSystem) throws IOException {
           claims.incrementAndGet();
@@ -112,10 +112,10 @@ abstract class CoordinatorFixture {
       };
 
   CompletableFuture<ParticipateReply> ask(
-      GroupId group, ParticipateRequest request, Deadline deadline) {
+      RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     if (brokenGroups.contains(group.value())) {
       return CompletableFuture.failedFuture(
-          new StatusException(ErrorCode.UNREACHABLE, "group " + group + " has no leader"));
+          new ErrorCodeException(ErrorCode.UNREACHABLE, "group " + group + " has no leader"));
     }
     if (request.hasExpireSession() && group.value() == 2) {
       heard.add(request.getExpireSession().getSession());
@@ -133,7 +133,7 @@ abstract class CoordinatorFixture {
     List<GroupInfo> groups =
         List.of(GroupInfo.newBuilder().setId(1).build(), GroupInfo.newBuilder().setId(2).build());
     fileSystems =
-        new FileSystemJobs(
+        new CoordinatorJobRunner(
             coordinator,
             this::ask,
             buckets,
@@ -154,8 +154,8 @@ abstract class CoordinatorFixture {
             System::nanoTime,
             Executors.newSingleThreadScheduledExecutor());
     ServerDrainer leaving = new ServerDrainer(coordinator, moves);
-    BalanceJobs balance =
-        new BalanceJobs(
+    BalanceStepExecutor balance =
+        new BalanceStepExecutor(
             coordinator,
             steering,
             moves,

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.runtime.rpc.HostPort;
@@ -17,9 +17,9 @@ import java.util.List;
 final class LoneGroup implements AutoCloseable {
   private static final RaftSettings SETTINGS = new RaftSettings(200, 3600, 0, 5_000);
 
-  private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
   private final RaftHost host;
-  private final RaftGroup<CoordinatorOutcome> raft;
+  private final RaftGroupReplica<CoordinatorOutcome> raft;
 
   LoneGroup(Path directory, Coordinator coordinator) throws IOException {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
@@ -28,7 +28,11 @@ final class LoneGroup implements AutoCloseable {
             address, "test", directory.resolve("logs"), resources, SETTINGS, message -> {});
     raft =
         host.startGroup(
-            new GroupId(0), directory, List.of(address), new CoordinatorReplica(), kind -> {});
+            new RaftGroupId(0),
+            directory,
+            List.of(address),
+            new CoordinatorStateMachine(),
+            kind -> {});
     coordinator.attachReplica(raft);
   }
 

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -53,7 +53,7 @@ class ReplicaMoverTest {
   private volatile Function<ChangeMembers, SteerReply.Builder> groups;
 
   private CompletableFuture<SteerReply> steer(
-      GroupId group, SteerRequest request, Deadline deadline) {
+      RaftGroupId group, SteerRequest request, Deadline deadline) {
     try {
       return CompletableFuture.completedFuture(groups.apply(request.getChangeMembers()).build());
     } catch (IllegalStateException e) {
@@ -62,7 +62,7 @@ class ReplicaMoverTest {
   }
 
   private static SteerReply.Builder refuse(ErrorCode refusal, String why) {
-    throw new IllegalStateException(new StatusException(refusal, why));
+    throw new IllegalStateException(new ErrorCodeException(refusal, why));
   }
 
   @BeforeEach

@@ -24,7 +24,7 @@ class SessionIdsTest {
   private int apply(CoordinatorChange.Builder change) {
     WriteSet changes = new WriteSet(rows);
     int id =
-        new CoordinatorReplica()
+        new CoordinatorStateMachine()
             .apply(LogEntry.newBuilder().setCoordinator(change).build(), 1, changes)
             .getId();
     rows.write(changes);

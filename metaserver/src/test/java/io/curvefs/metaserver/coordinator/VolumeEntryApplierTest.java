@@ -83,7 +83,7 @@ class VolumeEntryApplierTest {
 
   private static CoordinatorOutcome apply(LogEntry entry, long index, MemoryRows target) {
     WriteSet changes = new WriteSet(target);
-    CoordinatorOutcome outcome = new CoordinatorReplica().apply(entry, index, changes);
+    CoordinatorOutcome outcome = new CoordinatorStateMachine().apply(entry, index, changes);
     target.write(changes);
     return outcome;
   }

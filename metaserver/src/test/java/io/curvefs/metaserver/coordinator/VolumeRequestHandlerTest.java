@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.AssignedBlockGroups;
 import io.curvefs.proto.BlockGroup;
@@ -139,7 +139,7 @@ class VolumeRequestHandlerTest extends CoordinatorFixture {
         .hasMessageContaining("existing file systems: s3, v");
     assertThatThrownBy(() -> putVolumes("v", volume(1, 3)))
         .hasMessageContaining("shrink")
-        .extracting(refused -> ((StatusException) refused.getCause()).errorCode())
+        .extracting(refused -> ((ErrorCodeException) refused.getCause()).errorCode())
         .isEqualTo(ErrorCode.BAD_VOLUME);
     assertThatThrownBy(() -> assign(s3, 1, 1)).hasMessageContaining("'s3'");
     assertThatThrownBy(() -> assign(99, 1, 1)).hasMessageContaining("no file system 99");

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
@@ -103,8 +103,8 @@ class BlockMovesTest extends SpaceFixture {
     long file = fragmented();
     long version = inode(file).getDataVersion();
     BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenFileTable.FileKey opened =
-        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    SessionOpenInodeTracker.FileKey opened =
+        new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     long index = index();
     assertRefused(ErrorCode.EBUSY, () -> reserveToMove(file, 200, 1));
@@ -122,8 +122,8 @@ class BlockMovesTest extends SpaceFixture {
   void who_opens_a_file_between_plan_and_entry_keeps_it_where_it_is() throws Exception {
     long file = fragmented();
     BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenFileTable.FileKey opened =
-        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    SessionOpenInodeTracker.FileKey opened =
+        new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     Mutation.Builder planned =
         Mutation.newBuilder()

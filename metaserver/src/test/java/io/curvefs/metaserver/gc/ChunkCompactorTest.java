@@ -26,7 +26,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -183,7 +183,7 @@ class ChunkCompactorTest {
   /** The objects that the file refers to. */
   private Set<String> inUse() {
     Set<String> keys = new HashSet<>();
-    BlockSet.of(chunk().getExtentsList())
+    ReferencedObjectSet.of(chunk().getExtentsList())
         .forEach(
             (slice, block, length) ->
                 keys.add(ObjectKeys.block(FILE_SYSTEM.getUuid(), slice, block, length)));

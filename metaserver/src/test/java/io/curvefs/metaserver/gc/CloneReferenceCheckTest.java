@@ -3,8 +3,8 @@ package io.curvefs.metaserver.gc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
@@ -39,7 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Garbage that other files may refer to. The first group is real, the second is played here. */
 @Timeout(120)
 class CloneReferenceCheckTest {
-  private static final GroupId OTHER = new GroupId(2);
+  private static final RaftGroupId OTHER = new RaftGroupId(2);
   private static final FileSystem FILE_SYSTEM =
       FileSystem.newBuilder()
           .setId(LocalGroup.FILE_SYSTEM)
@@ -73,14 +73,14 @@ class CloneReferenceCheckTest {
     local.close();
   }
 
-  private CompletableFuture<ParticipateReply> ask(GroupId group, ParticipateRequest request) {
+  private CompletableFuture<ParticipateReply> ask(RaftGroupId group, ParticipateRequest request) {
     questions++;
     if (!group.equals(OTHER)) {
       return CompletableFuture.completedFuture(
           ParticipantRequestHandler.handle(local.group(), request, Runnable::run).join());
     }
     if (isSilent) {
-      return CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE));
+      return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE));
     }
     try {
       meanwhile.call();

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
@@ -48,8 +48,8 @@ class OrphanReclaimerTest {
     local.close();
   }
 
-  private static OpenFileTable.FileKey file(long inode) {
-    return new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(inode));
+  private static SessionOpenInodeTracker.FileKey file(long inode) {
+    return new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(inode));
   }
 
   private void orphans(int first, int count) throws Exception {
@@ -102,7 +102,7 @@ class OrphanReclaimerTest {
 
   @Test
   void orphans_of_a_session_that_timed_out_wait_for_its_mount_for_a_while() throws Exception {
-    OpenFileTable opens = local.leadership().opens();
+    SessionOpenInodeTracker opens = local.leadership().opens();
     SessionId unmounted = new SessionId(4);
     SessionId next = new SessionId(5);
     orphans(10, 3);
@@ -120,7 +120,7 @@ class OrphanReclaimerTest {
     round();
     assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(11);
 
-    opens.releaseRetained(System.nanoTime() + OpenFileTable.RETENTION.toNanos());
+    opens.releaseRetained(System.nanoTime() + SessionOpenInodeTracker.RETENTION.toNanos());
     round();
     assertThat(isOrphan(11)).isFalse();
   }

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.BlockRanges;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BlockGroup;
@@ -67,7 +67,7 @@ class QuarantineReleaserTest {
         .leadership()
         .space()
         .allocate(POOL, new AllocationRequest(BLOCKS, BLOCKS, 0, 1000, true))
-        .forEach(range -> reserve.addRanges(BlockRanges.message(range)));
+        .forEach(range -> reserve.addRanges(BlockRangeProtoConverter.message(range)));
     local.apply(
         LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(session)));
     local.apply(
@@ -81,7 +81,7 @@ class QuarantineReleaserTest {
   }
 
   private long resting() {
-    return new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM)
+    return new VolumeSpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM)
         .heldBlockGroups().stream().mapToLong(held -> held.group().getQuarantined()).sum();
   }
 

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.gc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowView;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,7 +13,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class QueueScannerTest {
-  private static final GroupId GROUP = new GroupId(1);
+  private static final RaftGroupId GROUP = new RaftGroupId(1);
   private static final byte[] PREFIX = {7};
   private static final int ROWS = 100;
   private static final long NANOS_PER_DELETED_ROW = 1_000_000;

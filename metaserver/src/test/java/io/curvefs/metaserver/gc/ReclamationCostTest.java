@@ -2,8 +2,8 @@ package io.curvefs.metaserver.gc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.objectstore.testing.MemoryObjectStore;
@@ -68,7 +68,7 @@ class ReclamationCostTest {
   }
 
   private void addGarbage() {
-    StateStore store = (StateStore) local.group().rows();
+    ReplicaRowStore store = (ReplicaRowStore) local.group().rows();
     WriteSet rows = new WriteSet(store);
     for (int i = 0; i < FILES; i++) {
       rows.put(
@@ -91,7 +91,7 @@ class ReclamationCostTest {
   @Test
   void freeing_blocks_does_not_revisit_freed_files() throws Exception {
     addGarbage();
-    DeletedFileReclaimer reclaimer = new DeletedFileReclaimer();
+    DeletedFileBlockReclaimer reclaimer = new DeletedFileBlockReclaimer();
     assertOnePass(
         RowKeys.garbage(),
         () -> reclaimer.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM));

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
@@ -32,8 +32,8 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
 class SessionReaperTest {
-  private static final OpenFileTable.FileKey FILE =
-      new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(5));
+  private static final SessionOpenInodeTracker.FileKey FILE =
+      new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(5));
 
   @TempDir Path directory;
   private LocalGroup local;
@@ -157,10 +157,10 @@ class SessionReaperTest {
         endedSessions(
             session ->
                 CompletableFuture.failedFuture(
-                    new StatusException(ErrorCode.UNREACHABLE, "no coordinator")));
+                    new ErrorCodeException(ErrorCode.UNREACHABLE, "no coordinator")));
 
     assertThatThrownBy(() -> ended.expire(local.group(), local.leadership()))
-        .isInstanceOf(StatusException.class);
+        .isInstanceOf(ErrorCodeException.class);
     assertThat(ReplyCache.isAdmitted(local.group().rows(), 3)).isTrue();
   }
 }

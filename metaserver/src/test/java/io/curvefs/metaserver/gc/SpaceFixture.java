@@ -5,14 +5,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.BlockGroupSource;
-import io.curvefs.metaserver.supply.SpaceAcquirer;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -101,7 +101,7 @@ abstract class SpaceFixture {
     coordinator = other;
     GroupLeaderClient nobody =
         (group, request, deadline) ->
-            CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "nobody"));
+            CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "nobody"));
     service =
         new NamespaceService(
             PLACEMENT,
@@ -111,7 +111,7 @@ abstract class SpaceFixture {
             threads,
             threads,
             threads,
-            new SpaceAcquirer(
+            new BlockGroupAcquirer(
                 coordinator, new SpaceBorrower(new NoLenders(), () -> nanos), () -> nanos),
             timer);
   }
@@ -229,9 +229,9 @@ abstract class SpaceFixture {
   static void assertRefused(ErrorCode refusal, Work work) {
     assertThatThrownBy(work::run)
         .isInstanceOf(ExecutionException.class)
-        .hasCauseInstanceOf(StatusException.class)
+        .hasCauseInstanceOf(ErrorCodeException.class)
         .satisfies(
-            e -> assertThat(((StatusException) e.getCause()).errorCode()).isEqualTo(refusal));
+            e -> assertThat(((ErrorCodeException) e.getCause()).errorCode()).isEqualTo(refusal));
   }
 
   interface Work {

@@ -7,11 +7,11 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceLender;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -59,7 +59,7 @@ class SpaceLifeTest extends SpaceFixture {
   }
 
   private void freeDeleted() throws Exception {
-    DeletedFileReclaimer deleted = new DeletedFileReclaimer();
+    DeletedFileBlockReclaimer deleted = new DeletedFileBlockReclaimer();
     while (deleted.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)) {
       // more steps
     }
@@ -234,8 +234,8 @@ class SpaceLifeTest extends SpaceFixture {
     long file = create("f");
     long other = create("g");
     commit(file, reserve(file, 1000, 1000).getReservedList());
-    OpenFileTable.FileKey opened =
-        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    SessionOpenInodeTracker.FileKey opened =
+        new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     assertRefused(ErrorCode.ENOSPC, () -> reserve(other, 1, 1));
     unlink("f");
@@ -266,8 +266,8 @@ class SpaceLifeTest extends SpaceFixture {
     Reserve.Builder reserve =
         Reserve.newBuilder().setInode(slow).setBlocks(500).setBlocksMin(500).setPoolSet("slow");
     commit(slow, mutate(MutateRequest.newBuilder().setReserve(reserve)).getReservedList());
-    OpenFileTable.FileKey opened =
-        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(slow));
+    SessionOpenInodeTracker.FileKey opened =
+        new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(slow));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     unlink("slow");
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is held open
@@ -374,7 +374,7 @@ class SpaceLifeTest extends SpaceFixture {
         .reconcile(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
         .get(60, TimeUnit.SECONDS);
 
-    SpaceRows rows = new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM);
+    VolumeSpaceRows rows = new VolumeSpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM);
     assertThat(rows.heldBlockGroup(lost).getGiven()).isGreaterThan(number);
     assertThat(free()).isEqualTo(coordinator.given.size() * (long) GROUP_BLOCKS - 10);
   }
@@ -396,8 +396,8 @@ class SpaceLifeTest extends SpaceFixture {
 
     assertThat(coordinator.given).hasSize(2);
     assertThat(free()).isEqualTo(2 * GROUP_BLOCKS - 1);
-    assertThat(new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
-        .extracting(SpaceRows.HeldBlockGroupRow::address)
+    assertThat(new VolumeSpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
+        .extracting(VolumeSpaceRows.HeldBlockGroupRow::address)
         .containsExactlyElementsOf(coordinator.given.keySet());
   }
 
@@ -422,9 +422,9 @@ class SpaceLifeTest extends SpaceFixture {
     gone.get(60, TimeUnit.SECONDS);
     compared.get(60, TimeUnit.SECONDS);
 
-    assertThat(new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
+    assertThat(new VolumeSpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
         .isNotEmpty()
-        .extracting(SpaceRows.HeldBlockGroupRow::address)
+        .extracting(VolumeSpaceRows.HeldBlockGroupRow::address)
         .isSubsetOf(coordinator.given.keySet());
   }
 

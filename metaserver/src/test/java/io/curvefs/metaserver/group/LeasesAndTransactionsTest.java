@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.Decision;
@@ -45,8 +45,8 @@ class LeasesAndTransactionsTest {
 
   @TempDir Path directory;
   private LocalGroup local;
-  private DataGroup group;
-  private LeaseTable leases;
+  private MetadataRaftGroup group;
+  private InodeLeaseTable leases;
 
   @BeforeEach
   void start() throws Exception {
@@ -100,7 +100,7 @@ class LeasesAndTransactionsTest {
     assertThat(kind(decide())).isEqualTo(Outcome.Kind.CONFLICT);
     assertThat(group.raft().position().lastIndex()).as("nothing is locked").isEqualTo(index);
 
-    LeaseTable.PendingRecalls forget = leases.pendingRecalls(SESSION);
+    InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(SESSION);
     assertThat(forget.inodes()).containsExactly(InodeId.ROOT);
     leases.acknowledgeRecall(SESSION, forget.number());
     assertThat(
@@ -153,6 +153,6 @@ class LeasesAndTransactionsTest {
     CompletableFuture<Outcome> decision = decide();
     group.raft().close();
     assertThatThrownBy(() -> decision.get(30, TimeUnit.SECONDS))
-        .hasCauseInstanceOf(StatusException.class);
+        .hasCauseInstanceOf(ErrorCodeException.class);
   }
 }

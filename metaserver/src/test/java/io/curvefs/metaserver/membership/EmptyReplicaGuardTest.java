@@ -6,9 +6,9 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -45,7 +45,7 @@ class EmptyReplicaGuardTest {
             8 << 20,
             8 << 20,
             RaftSettings.DEFAULT,
-            AccessConfig.OPEN);
+            ClusterKeyConfig.OPEN);
     ListAppender<ILoggingEvent> lines = new ListAppender<>();
     lines.start();
     Logger log = (Logger) LoggerFactory.getLogger(EmptyReplicaGuard.class);
@@ -63,7 +63,7 @@ class EmptyReplicaGuardTest {
               rpc,
               new LeaderClient(rpc, group -> stopped, timer));
 
-      assertThat(rejoining.mayJoin(new GroupId(1))).isFalse();
+      assertThat(rejoining.mayJoin(new RaftGroupId(1))).isFalse();
       assertThat(lines.list)
           .singleElement()
           .satisfies(
@@ -72,7 +72,7 @@ class EmptyReplicaGuardTest {
                 assertThat(line.getFormattedMessage()).doesNotContain("by hand", root.toString());
               });
 
-      assertThat(rejoining.mayStart(new GroupId(1), stopped)).isFalse();
+      assertThat(rejoining.mayStart(new RaftGroupId(1), stopped)).isFalse();
       assertThat(lines.list).hasSize(2);
       assertThat(lines.list.get(1).getFormattedMessage()).contains("by hand", root.toString());
     } finally {

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftAddresses;
@@ -42,7 +42,7 @@ class KnownServersTest {
                 8 << 20,
                 8 << 20,
                 RaftSettings.DEFAULT,
-                AccessConfig.OPEN));
+                ClusterKeyConfig.OPEN));
     opened.joined("cluster");
     opened.markUsed();
     return opened;

@@ -3,12 +3,12 @@ package io.curvefs.metaserver.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.RaftNames;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeMembers;
@@ -28,7 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(60)
 class LeadershipTransferTest {
-  private static final GroupId GROUP = new GroupId(1);
+  private static final RaftGroupId GROUP = new RaftGroupId(1);
   private static final RaftSettings SETTINGS = new RaftSettings(500, 3600, 0, 50);
 
   @TempDir private Path directory;
@@ -43,7 +43,7 @@ class LeadershipTransferTest {
         .build();
   }
 
-  private RaftHost start(ServerInfo server, StoreResources resources) throws Exception {
+  private RaftHost start(ServerInfo server, SharedRocksDbMemory resources) throws Exception {
     return RaftHosts.start(
         RaftNames.of(server),
         "test",
@@ -59,17 +59,17 @@ class LeadershipTransferTest {
     ServerInfo first = server(1);
     ServerInfo second = server(2);
     CountDownLatch slow = new CountDownLatch(1);
-    try (StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+    try (SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
         RaftHost one = start(first, resources);
         RaftHost two = start(second, resources);
-        RaftGroup<Long> leader =
+        RaftGroupReplica<Long> leader =
             one.startGroup(
                 GROUP,
                 directory.resolve("1"),
                 List.of(RaftNames.of(first)),
                 (entry, index, rows) -> index,
                 kind -> {});
-        RaftGroup<Long> follower =
+        RaftGroupReplica<Long> follower =
             two.startGroup(
                 GROUP,
                 directory.resolve("2"),

@@ -3,9 +3,9 @@ package io.curvefs.metaserver.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -79,7 +79,7 @@ class MembersTest {
         8 << 20,
         8 << 20,
         new RaftSettings(500, 3600, 0, 5_000),
-        AccessConfig.OPEN);
+        ClusterKeyConfig.OPEN);
   }
 
   private MetaServer start(MetaServerConfig config) throws IOException {
@@ -111,7 +111,7 @@ class MembersTest {
   private CoordinateReply ask(int server, CoordinateRequest.Builder request) {
     return new LeaderClient(rpc, group -> List.of(addresses.get(server)), timer)
         .call(
-            new GroupId(0),
+            new RaftGroupId(0),
             RpcMethod.COORDINATE,
             request.build(),
             CoordinateReply.class,

@@ -8,7 +8,7 @@ import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.proto.Closure;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.TlsContext;
@@ -37,7 +37,7 @@ class ClosedRaftPortTest {
   @TempDir Path directory;
   private final HostPort address = new HostPort("127.0.0.1", FreePorts.pair());
   private final AtomicReference<Closure> closure = new AtomicReference<>(Closure.CLOSURE_CLOSED);
-  private final StoreResources resources = new StoreResources(8 << 20, 8 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(8 << 20, 8 << 20);
   private final List<RpcClient> clients = new ArrayList<>();
   private RaftHost host;
 

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.util.Utils;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
@@ -27,7 +27,7 @@ class RaftHostTest {
   @TempDir Path directory;
 
   private final HostPort address = new HostPort("127.0.0.1", FreePorts.one());
-  private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
 
   @AfterEach
   void close() {

@@ -7,8 +7,8 @@ import com.alipay.sofa.jraft.conf.ConfigurationManager;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.impl.RocksDBLogStorage;
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -21,12 +21,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class RaftLogLinkFileTest {
-  private static final GroupId GROUP = new GroupId(3);
+  private static final RaftGroupId GROUP = new RaftGroupId(3);
   private static final String MEMBERS = "127.0.0.1:6701";
 
   @TempDir Path root;
 
-  private final StoreResources resources = new StoreResources(8 << 20, 8 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(8 << 20, 8 << 20);
   private Path directory;
   private SharedRaftLogStore store;
 
@@ -49,8 +49,8 @@ class RaftLogLinkFileTest {
     return new RaftLogLinkFile(GROUP, directory, store);
   }
 
-  private GroupLog log(int number) throws IOException {
-    return new GroupLog(
+  private RaftGroupLogStorage log(int number) throws IOException {
+    return new RaftGroupLogStorage(
         store,
         number,
         kind -> {},
@@ -82,7 +82,7 @@ class RaftLogLinkFileTest {
 
   private void assertTakenOver() throws IOException {
     int number = link().resolve(true);
-    GroupLog log = log(number);
+    RaftGroupLogStorage log = log(number);
     assertThat(LogEntries.init(log)).isEqualTo(MEMBERS);
     assertThat(LogEntries.all(log)).isEqualTo(entries);
     assertThat(log.getFirstLogIndex()).isEqualTo(201);
@@ -106,7 +106,7 @@ class RaftLogLinkFileTest {
   @Test
   void killed_while_it_copies_the_next_start_copies_anew() throws Exception {
     writeFormer();
-    int begun = store.create(new LogHeader(GROUP, 201));
+    int begun = store.create(new RaftLogHeader(GROUP, 201));
     log(begun).appendEntries(entries.subList(0, 100));
     assertTakenOver();
   }

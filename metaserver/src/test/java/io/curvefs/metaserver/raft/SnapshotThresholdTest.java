@@ -3,7 +3,7 @@ package io.curvefs.metaserver.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.ForgetGarbage;
@@ -23,7 +23,7 @@ class SnapshotThresholdTest {
   @TempDir Path directory;
 
   /** Proposes an entry of a size, and returns whether JRaft then agrees to take a snapshot. */
-  private static boolean isDueAfter(RaftGroup<Long> group, int bytes) throws Exception {
+  private static boolean isDueAfter(RaftGroupReplica<Long> group, int bytes) throws Exception {
     ForgetGarbage.Builder padding =
         ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(new byte[bytes]));
     group
@@ -39,9 +39,9 @@ class SnapshotThresholdTest {
   void a_few_large_entries_make_a_snapshot_due() throws Exception {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
     Path logs = directory.resolve("logs");
-    try (StoreResources resources = new StoreResources(8 << 20, 8 << 20);
+    try (SharedRocksDbMemory resources = new SharedRocksDbMemory(8 << 20, 8 << 20);
         RaftHost host = RaftHosts.start(address, "test", logs, resources, SETTINGS, why -> {});
-        RaftGroup<Long> group =
+        RaftGroupReplica<Long> group =
             LocalGroup.startGroup(
                 host, address, directory.resolve("group"), (entry, index, rows) -> index)) {
       while (group.leaderTerm() < 0) {

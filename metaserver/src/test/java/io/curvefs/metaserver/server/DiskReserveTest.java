@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Unlink;
@@ -27,7 +27,8 @@ class DiskReserveTest {
     free--;
     reserve.refresh();
     assertThat(
-            catchThrowableOfType(StatusException.class, () -> reserve.require(CREATE)).errorCode())
+            catchThrowableOfType(ErrorCodeException.class, () -> reserve.require(CREATE))
+                .errorCode())
         .isEqualTo(ErrorCode.ENOSPC);
     assertThatCode(() -> reserve.require(UNLINK)).doesNotThrowAnyException();
     free++;

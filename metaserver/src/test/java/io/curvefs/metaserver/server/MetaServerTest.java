@@ -3,10 +3,10 @@ package io.curvefs.metaserver.server;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.membership.EmptyReplicaGuard;
-import io.curvefs.metaserver.node.AccessConfig;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -56,7 +56,7 @@ class MetaServerTest {
         8 << 20,
         8 << 20,
         RaftSettings.DEFAULT,
-        AccessConfig.OPEN);
+        ClusterKeyConfig.OPEN);
   }
 
   private MetaServerConfig alone(int id) {
@@ -153,8 +153,8 @@ class MetaServerTest {
     Files.createDirectories(interrupted);
     try (DataDirectory data = DataDirectory.open(alone(1))) {
       assertThat(interrupted.getParent()).doesNotExist();
-      Files.createDirectories(data.group(new GroupId(4)).resolve("log"));
-      data.deleteGroup(new GroupId(4));
+      Files.createDirectories(data.group(new RaftGroupId(4)).resolve("log"));
+      data.deleteGroup(new RaftGroupId(4));
     }
     assertThat(directory.resolve("groups")).isEmptyDirectory();
   }
@@ -168,10 +168,10 @@ class MetaServerTest {
       LeaderClient leaders = new LeaderClient(rpc, group -> dead, timer);
       EmptyReplicaGuard rejoining =
           new EmptyReplicaGuard(ServerInfo::getDefaultInstance, data, rpc, leaders);
-      assertThat(rejoining.mayStart(new GroupId(4), dead)).as("the disk may be new").isFalse();
+      assertThat(rejoining.mayStart(new RaftGroupId(4), dead)).as("the disk may be new").isFalse();
       data.markHostedUpTo(3);
-      assertThat(rejoining.mayStart(new GroupId(4), dead)).isTrue();
-      assertThat(data.isNew(new GroupId(3))).isFalse();
+      assertThat(rejoining.mayStart(new RaftGroupId(4), dead)).isTrue();
+      assertThat(data.isNew(new RaftGroupId(3))).isFalse();
     } finally {
       timer.shutdownNow();
     }
@@ -191,7 +191,7 @@ class MetaServerTest {
     assertThatThrownBy(() -> start(two)).hasMessageContaining("Use one, or three");
     try (DataDirectory data = DataDirectory.open(two)) {
       data.joined("some");
-      Files.createDirectories(data.group(new GroupId(0)));
+      Files.createDirectories(data.group(new RaftGroupId(0)));
     }
     start(two).close();
   }
@@ -213,7 +213,7 @@ class MetaServerTest {
                     8 << 20,
                     8 << 20,
                     RaftSettings.DEFAULT,
-                    AccessConfig.OPEN))
+                    ClusterKeyConfig.OPEN))
         .hasMessageContaining("--zone")
         .hasMessageContaining("'" + zone + "'");
   }

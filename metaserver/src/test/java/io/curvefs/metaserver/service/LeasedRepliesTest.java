@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -23,7 +23,8 @@ class LeasedRepliesTest {
   private static final int FILE_SYSTEM = 2;
 
   private long now;
-  private final LeaseTable leases = new LeaseTable(1, List.of(), () -> now, session -> {});
+  private final InodeLeaseTable leases =
+      new InodeLeaseTable(1, List.of(), () -> now, session -> {});
 
   @Test
   void files_of_a_page_that_are_just_being_removed_are_not_leased() {
@@ -41,7 +42,7 @@ class LeasedRepliesTest {
             .addAllEntries(
                 new NamespaceRows(rows, FILE_SYSTEM).list(InodeId.ROOT, ByteString.EMPTY, 100))
             .build();
-    now += LeaseTable.LEASE.toNanos();
+    now += InodeLeaseTable.LEASE.toNanos();
     long lease = leases.renew(new SessionId(5)).lease();
 
     assertThat(answer(page, lease).getLease()).isEqualTo(lease);

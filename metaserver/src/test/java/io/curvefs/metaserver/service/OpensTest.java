@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.session.OpenFileTable;
-import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
@@ -65,7 +65,7 @@ class OpensTest {
     local = new LocalGroup(directory);
     GroupLeaderClient nobody =
         (group, request, deadline) ->
-            CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "nobody"));
+            CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "nobody"));
     service =
         new NamespaceService(
             PLACEMENT,
@@ -75,7 +75,7 @@ class OpensTest {
             timer,
             timer,
             timer,
-            new SpaceAcquirer(
+            new BlockGroupAcquirer(
                 new MemoryBlockGroups(0, 1),
                 new SpaceBorrower(new NoLenders(), System::nanoTime),
                 System::nanoTime),
@@ -111,16 +111,19 @@ class OpensTest {
       created = new InodeId(copy.get(60, TimeUnit.SECONDS).getInode().getId());
     }
 
-    OpenFileTable opens = local.leadership().opens();
-    assertThat(opens.isOpenBy(new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, created), SESSION))
+    SessionOpenInodeTracker opens = local.leadership().opens();
+    assertThat(
+            opens.isOpenBy(
+                new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, created), SESSION))
         .isTrue();
     assertThat(opens.size()).isEqualTo(1);
   }
 
   @Test
   void a_session_hears_that_a_file_it_holds_could_not_be_noted() throws Exception {
-    OpenFileTable opens = local.leadership().opens();
-    OpenFileTable.FileKey file = new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(7));
+    SessionOpenInodeTracker opens = local.leadership().opens();
+    SessionOpenInodeTracker.FileKey file =
+        new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(7));
     KeepOpenRequest.Builder held =
         KeepOpenRequest.newBuilder()
             .setTarget(TARGET)
@@ -130,7 +133,7 @@ class OpensTest {
       assertThatThrownBy(() -> keepOpen(held.setWhole(whole)))
           .satisfies(
               failure ->
-                  assertThat(((StatusException) failure.getCause()).errorCode())
+                  assertThat(((ErrorCodeException) failure.getCause()).errorCode())
                       .isEqualTo(ErrorCode.BUSY));
     }
     opens.unblockOpens(file);

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.testing.LocalGroup;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
@@ -21,8 +21,8 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class SessionAdmissionTest {
   private static final SessionId SESSION = new SessionId(3);
-  private static final OpenFileTable.FileKey FILE =
-      new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(5));
+  private static final SessionOpenInodeTracker.FileKey FILE =
+      new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(5));
 
   @TempDir Path directory;
   private LocalGroup local;
@@ -42,8 +42,8 @@ class SessionAdmissionTest {
   }
 
   private static void assertExpired(Throwable failure) {
-    assertThat(failure.getCause()).isInstanceOf(StatusException.class);
-    assertThat(((StatusException) failure.getCause()).errorCode())
+    assertThat(failure.getCause()).isInstanceOf(ErrorCodeException.class);
+    assertThat(((ErrorCodeException) failure.getCause()).errorCode())
         .isEqualTo(ErrorCode.SESSION_EXPIRED);
   }
 

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
@@ -60,7 +60,7 @@ class AttributesWithCommitTest {
         }) {
       assertThatThrownBy(() -> commit(wrong))
           .isInstanceOfSatisfying(
-              StatusException.class,
+              ErrorCodeException.class,
               e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.BAD_REQUEST));
     }
   }

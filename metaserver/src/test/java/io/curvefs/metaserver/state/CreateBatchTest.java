@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AskShared;
@@ -68,11 +68,11 @@ class CreateBatchTest {
   private void assertRejected(ErrorCode code, NewEntry.Builder... entries) {
     assertThatThrownBy(() -> machine.execute(batch(entries)))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(code));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(code));
   }
 
   @Test
-  void one_entry_creates_complete_files_and_keeps_all_counters() throws StatusException {
+  void one_entry_creates_complete_files_and_keeps_all_counters() throws ErrorCodeException {
     machine.execute(
         MutateRequest.newBuilder()
             .setSetQuota(
@@ -116,7 +116,7 @@ class CreateBatchTest {
   }
 
   @Test
-  void a_name_that_is_taken_after_planning_fails_the_whole_batch() throws StatusException {
+  void a_name_that_is_taken_after_planning_fails_the_whole_batch() throws ErrorCodeException {
     LogEntry.Builder first = machine.plan(batch(file("b", 7)));
     LogEntry.Builder second = machine.plan(batch(file("a", 8), file("b", 9)));
     machine.apply(first);
@@ -127,7 +127,7 @@ class CreateBatchTest {
   }
 
   @Test
-  void a_name_that_a_transaction_has_locked_makes_the_batch_wait() throws StatusException {
+  void a_name_that_a_transaction_has_locked_makes_the_batch_wait() throws ErrorCodeException {
     InsertDentry.Builder insert =
         InsertDentry.newBuilder().setParent(ROOT).setName(name("a")).setChild(99);
     machine.apply(
@@ -143,7 +143,7 @@ class CreateBatchTest {
 
   @Test
   void contents_have_the_chunks_and_xattrs_of_each_inode_and_sharing_ignores_deleted_ones()
-      throws StatusException {
+      throws ErrorCodeException {
     NewEntry.Builder[] entries = new NewEntry.Builder[12];
     for (int i = 0; i < entries.length; i++) {
       entries[i] = file("f" + i, 100 + i);

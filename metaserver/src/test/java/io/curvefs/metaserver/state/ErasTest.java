@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Create;
@@ -69,7 +69,7 @@ class ErasTest {
     Inode old = commit(machine, bytes(create(machine)));
     machine.era = 1_000;
     Inode first = commit(machine, bytes(old));
-    assertThat(first.getDataVersion()).isGreaterThan(InodeVersions.baseOfEra(1_000));
+    assertThat(first.getDataVersion()).isGreaterThan(InodeVersionCalculator.baseOfEra(1_000));
     assertThat(commit(machine, bytes(old)).getDataVersion()).isEqualTo(first.getDataVersion() + 1);
   }
 
@@ -80,7 +80,7 @@ class ErasTest {
     assertThatThrownBy(() -> commit(restored, bytes(meant).setBorn(meant.getBorn())))
         .hasMessageContaining("restored from a backup")
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     SetAttributes.Builder empty =
         SetAttributes.newBuilder().setInode(meant.getId()).setLength(0).setBorn(meant.getBorn());
     assertThatThrownBy(() -> restored.execute(MutateRequest.newBuilder().setSetAttributes(empty)))

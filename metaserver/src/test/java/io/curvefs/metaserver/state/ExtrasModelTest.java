@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -37,7 +37,7 @@ import io.curvefs.proto.SetLock;
 import io.curvefs.proto.SetQuota;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -117,7 +117,7 @@ class ExtrasModelTest {
     assertThat(machine.replay().dump()).isEqualTo(machine.rows.dump());
   }
 
-  private void step() throws StatusException {
+  private void step() throws ErrorCodeException {
     machine.session = pick(sessions);
     machine.hasTrash = random.nextBoolean();
     machine.mayBeOpen = random.nextInt(4) == 0;
@@ -168,7 +168,7 @@ class ExtrasModelTest {
     return outcome;
   }
 
-  private Outcome executeLate(MutateRequest.Builder request) throws StatusException {
+  private Outcome executeLate(MutateRequest.Builder request) throws ErrorCodeException {
     LogEntry.Builder entry = machine.plan(request);
     if (random.nextInt(4) == 0) {
       setQuota();
@@ -179,7 +179,7 @@ class ExtrasModelTest {
     return apply(entry);
   }
 
-  private void create() throws StatusException {
+  private void create() throws ErrorCodeException {
     Node parent = anyDirectory();
     boolean isFile = random.nextInt(5) < 3;
     int mode = random.nextInt(01000);
@@ -201,7 +201,7 @@ class ExtrasModelTest {
     names.add(new Name(parent, create.getName(), node));
   }
 
-  private void remove(Name name) throws StatusException {
+  private void remove(Name name) throws ErrorCodeException {
     if (names.stream().anyMatch(child -> child.parent == name.node)) {
       return;
     }
@@ -230,7 +230,7 @@ class ExtrasModelTest {
         .setNewName(to.text);
   }
 
-  private void rename(Name from) throws StatusException {
+  private void rename(Name from) throws ErrorCodeException {
     Name other = pick(names);
     boolean replaces =
         from.node != other.node
@@ -247,7 +247,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void exchange(Name one, Name other) throws StatusException {
+  private void exchange(Name one, Name other) throws ErrorCodeException {
     if (!isBelow(one.node, other.parent) && !isBelow(other.node, one.parent)) {
       executeLate(MutateRequest.newBuilder().setExchange(renaming(one, other)));
       int otherAt = names.indexOf(other);
@@ -256,7 +256,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void linkOrRestore(Node file) throws StatusException {
+  private void linkOrRestore(Node file) throws ErrorCodeException {
     Node parent = anyDirectory();
     if (!trash.isEmpty()) {
       Name last = trash.remove(random.nextInt(trash.size()));
@@ -277,7 +277,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void setQuota() throws StatusException {
+  private void setQuota() throws ErrorCodeException {
     List<Node> limited = nodes(node -> node.quota != null);
     Node directory = limited.size() > random.nextInt(4) ? pick(limited) : anyDirectory();
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.id);
@@ -313,7 +313,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void setRights(Node node) throws StatusException {
+  private void setRights(Node node) throws ErrorCodeException {
     int mode = random.nextInt(01000);
     Acl acl = random.nextInt(4) == 0 ? null : pick(ACLS).withMode(mode);
     ByteString bytes = acl == null ? ByteString.EMPTY : acl.bytes();
@@ -329,7 +329,7 @@ class ExtrasModelTest {
     apply(machine.plan(MutateRequest.newBuilder().setSetRights(set)));
   }
 
-  private void lock(Node file) throws StatusException {
+  private void lock(Node file) throws ErrorCodeException {
     int first = random.nextInt(10);
     FileLock lock =
         FileLock.newBuilder()
@@ -350,11 +350,11 @@ class ExtrasModelTest {
     } else {
       assertThatThrownBy(() -> machine.plan(request))
           .isInstanceOfSatisfying(
-              StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EAGAIN));
+              ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EAGAIN));
     }
   }
 
-  private void changeSessions() throws StatusException {
+  private void changeSessions() throws ErrorCodeException {
     if (sessions.size() < 3) {
       int session = Machine.SESSION + machine.log.size();
       apply(LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(session)));
@@ -390,11 +390,11 @@ class ExtrasModelTest {
 
   /** Garbage that a file needs is marked as shared, and the group says that it is in use. */
   private void compareGarbage() {
-    BlockSet needed = new BlockSet();
+    ReferencedObjectSet needed = new ReferencedObjectSet();
     nodes(node -> node.file != null).forEach(node -> needed.addAll(node.file.objects()));
     for (RowView.Row row : machine.rows.scan(RowKeys.garbage(FILE_SYSTEM), null, ALL)) {
       Garbage garbage = RowView.parse(row.value(), Garbage.parser());
-      BlockSet deleted = new BlockSet();
+      ReferencedObjectSet deleted = new ReferencedObjectSet();
       garbage.getSlicesList().forEach(deleted::add);
       if (garbage.getShared()) {
         AskShared ask =
@@ -402,7 +402,7 @@ class ExtrasModelTest {
                 .setFileSystem(FILE_SYSTEM)
                 .addAllSlices(garbage.getSlicesList())
                 .build();
-        BlockSet used = new BlockSet();
+        ReferencedObjectSet used = new ReferencedObjectSet();
         SharedSliceIndex.findReferenced(machine.rows, ask).getUsedList().forEach(used::add);
         deleted.removeAll(used);
       }
@@ -413,7 +413,7 @@ class ExtrasModelTest {
   }
 
   /** Files that have had several names are removed first: where they count, history decides. */
-  private void compareQuotas() throws StatusException {
+  private void compareQuotas() throws ErrorCodeException {
     machine.session = sessions.get(0);
     for (Name name : List.copyOf(names)) {
       if (linked.contains(name.node.id)) {

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.state;
 import static io.curvefs.metaserver.state.Machine.FILE_SYSTEM;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
@@ -16,9 +16,9 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Promise;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
@@ -61,11 +61,11 @@ final class FileModel {
     return machine.namespace().inode(new InodeId(id));
   }
 
-  private void execute(MutateRequest.Builder request) throws StatusException {
+  private void execute(MutateRequest.Builder request) throws ErrorCodeException {
     assertThat(machine.execute(request).getKind()).isEqualTo(Outcome.Kind.APPLIED);
   }
 
-  void change(Random random) throws StatusException {
+  void change(Random random) throws ErrorCodeException {
     int first = random.nextInt(CELLS);
     int endInChunk = first + 1 + random.nextInt(CELLS_PER_CHUNK - first % CELLS_PER_CHUNK);
     switch (random.nextInt(8)) {
@@ -91,7 +91,7 @@ final class FileModel {
   /**
    * @param slice 0: a hole
    */
-  private void write(int first, int end, long slice) throws StatusException {
+  private void write(int first, int end, long slice) throws ErrorCodeException {
     Extent.Builder extent =
         Extent.newBuilder()
             .setChunkOffset(ChunkLayout.chunkOffset(bytes(first)))
@@ -106,7 +106,7 @@ final class FileModel {
     length = Math.max(length, end);
   }
 
-  private void promise(int first, int end, Promise.Kind kind) throws StatusException {
+  private void promise(int first, int end, Promise.Kind kind) throws ErrorCodeException {
     FileSpan.Builder span = FileSpan.newBuilder().setBegin(bytes(first)).setEnd(bytes(end));
     execute(
         MutateRequest.newBuilder()
@@ -118,7 +118,7 @@ final class FileModel {
   }
 
   /** Frees one chunk at once, and leaves the others for later. */
-  private void truncate(int cells) throws StatusException {
+  private void truncate(int cells) throws ErrorCodeException {
     LogEntry.Builder entry =
         machine.plan(
             MutateRequest.newBuilder()
@@ -133,7 +133,7 @@ final class FileModel {
   }
 
   /** Takes what another file has behind the end of this one, as copy_file_range(2) does. */
-  void takeFrom(FileModel original) throws StatusException {
+  void takeFrom(FileModel original) throws ErrorCodeException {
     if (original.length <= length) {
       return;
     }
@@ -150,7 +150,7 @@ final class FileModel {
           .addChunksBuilder()
           .setIndex(row.index())
           .addAllExtents(
-              ExtentOverlay.of(row.chunk().getExtentsList())
+              VisibleExtents.of(row.chunk().getExtentsList())
                   .extentsIn(from, ChunkLayout.CHUNK_BYTES));
     }
     execute(MutateRequest.newBuilder().setCommit(commit));
@@ -162,7 +162,7 @@ final class FileModel {
     Inode inode = inode();
     long[] shown = new long[CELLS];
     for (NamespaceRows.IndexedChunk row : machine.namespace().chunksFrom(inode, 0, CHUNKS)) {
-      for (Extent piece : ExtentOverlay.of(row.chunk().getExtentsList()).flattened()) {
+      for (Extent piece : VisibleExtents.of(row.chunk().getExtentsList()).flattened()) {
         int first = row.index() * CELLS_PER_CHUNK + piece.getChunkOffset() / CELL_BYTES;
         Arrays.fill(shown, first, first + piece.getLength() / CELL_BYTES, piece.getSlice());
       }
@@ -188,8 +188,8 @@ final class FileModel {
   }
 
   /** The objects that reading the file may need. */
-  BlockSet objects() {
-    BlockSet objects = new BlockSet();
+  ReferencedObjectSet objects() {
+    ReferencedObjectSet objects = new ReferencedObjectSet();
     machine
         .namespace()
         .chunksFrom(inode(), 0, CHUNKS)

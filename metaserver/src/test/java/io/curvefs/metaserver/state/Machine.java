@@ -3,12 +3,12 @@ package io.curvefs.metaserver.state;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
 import io.curvefs.metaserver.operation.MutationPlan;
 import io.curvefs.metaserver.operation.MutationPlanner;
-import io.curvefs.metaserver.operation.PlanningContext;
+import io.curvefs.metaserver.operation.MutationPlanningContext;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
@@ -56,7 +56,7 @@ final class Machine {
 
   final MemoryRows rows = new MemoryRows();
   final List<LogEntry> log = new ArrayList<>();
-  private final PartitionReplica replica = new PartitionReplica();
+  private final DataGroupStateMachine replica = new DataGroupStateMachine();
   private final int partitions;
   private final long[] nextInode;
   private long sequence;
@@ -151,17 +151,17 @@ final class Machine {
   }
 
   /** Plans and applies a request as a new one. */
-  Outcome execute(MutateRequest.Builder request) throws StatusException {
+  Outcome execute(MutateRequest.Builder request) throws ErrorCodeException {
     return apply(plan(request));
   }
 
   /** Plans a request as a new one. */
-  LogEntry.Builder plan(MutateRequest.Builder request) throws StatusException {
+  LogEntry.Builder plan(MutateRequest.Builder request) throws ErrorCodeException {
     now++;
     return plan(request, ++sequence);
   }
 
-  LogEntry.Builder plan(MutateRequest.Builder request, long number) throws StatusException {
+  LogEntry.Builder plan(MutateRequest.Builder request, long number) throws ErrorCodeException {
     request.getTargetBuilder().setSession(session);
     MutationPlan plan;
     try {
@@ -197,7 +197,7 @@ final class Machine {
   }
 
   /** Sees everything, as if all partitions were in one group. */
-  private final class All implements PlanningContext {
+  private final class All implements MutationPlanningContext {
     @Override
     public Inode inode(InodeId id) {
       return namespace().inode(id);
@@ -261,7 +261,7 @@ final class Machine {
 
     @Override
     public boolean isReserved(BlockRange range) {
-      return new SpaceRows(rows, FILE_SYSTEM).isReserved(session, range);
+      return new VolumeSpaceRows(rows, FILE_SYSTEM).isReserved(session, range);
     }
 
     @Override

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.Invariants;
@@ -24,7 +24,7 @@ import io.curvefs.proto.Restore;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Unlink;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -121,7 +121,7 @@ class NamespaceRowsModelTest {
     try {
       assertThat(machine.execute(request).getKind()).isEqualTo(Outcome.Kind.APPLIED);
       return null;
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return e.errorCode();
     }
   }
@@ -452,7 +452,7 @@ class NamespaceRowsModelTest {
     assertThat(inode.getLength()).isEqualTo(node.length);
     Map<Long, Long> shown = new HashMap<>();
     for (NamespaceRows.IndexedChunk chunk : namespace.chunksFrom(inode, 0, 10)) {
-      for (Extent piece : ExtentOverlay.of(chunk.chunk().getExtentsList()).flattened()) {
+      for (Extent piece : VisibleExtents.of(chunk.chunk().getExtentsList()).flattened()) {
         for (int i = 0; i < piece.getLength(); i++) {
           long at = (long) chunk.index() * ChunkLayout.CHUNK_BYTES + piece.getChunkOffset() + i;
           shown.put(at, piece.getSlice() * 1000 + piece.getSliceOffset() + i);

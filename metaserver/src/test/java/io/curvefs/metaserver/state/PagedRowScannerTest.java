@@ -3,7 +3,7 @@ package io.curvefs.metaserver.state;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
@@ -48,7 +48,7 @@ class PagedRowScannerTest {
     return chunk;
   }
 
-  private List<ReadReply> pages(ScanChunks.Builder scan) throws StatusException {
+  private List<ReadReply> pages(ScanChunks.Builder scan) throws ErrorCodeException {
     List<ReadReply> pages = new ArrayList<>();
     do {
       pages.add(PagedRowScanner.of(rows, OURS).chunks(scan.build()));
@@ -59,7 +59,7 @@ class PagedRowScannerTest {
 
   @Test
   void pages_end_at_so_many_rows_or_extents_and_together_have_each_chunk_once()
-      throws StatusException {
+      throws ErrorCodeException {
     put(
         set -> {
           for (int index = 0; index < PagedRowScanner.CHUNKS_MAX + 3; index++) {
@@ -85,7 +85,7 @@ class PagedRowScannerTest {
   }
 
   @Test
-  void each_chunk_says_what_holds_it_and_garbage_is_told_apart() throws StatusException {
+  void each_chunk_says_what_holds_it_and_garbage_is_told_apart() throws ErrorCodeException {
     Slice announced = Slice.newBuilder().setId(9).setLength(1).setBlocks(1).build();
     put(
         set -> {
@@ -111,7 +111,7 @@ class PagedRowScannerTest {
   }
 
   @Test
-  void names_are_found_behind_a_page_that_has_none() throws StatusException {
+  void names_are_found_behind_a_page_that_has_none() throws ErrorCodeException {
     put(
         set -> {
           for (int child = 0; child <= PagedRowScanner.NAMES_MAX; child++) {

@@ -238,7 +238,7 @@ class PendingTruncationsTest {
   /** Blocks that rest, in the order in which they were freed. */
   private List<Long> quarantined() {
     return machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 100).stream()
-        .map(SpaceRows::blocksOf)
+        .map(VolumeSpaceRows::blocksOf)
         .flatMap(range -> LongStream.range(0, range.count()).mapToObj(i -> range.address() + i))
         .map(address -> address - GROUP)
         .toList();

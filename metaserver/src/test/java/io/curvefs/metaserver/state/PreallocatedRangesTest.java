@@ -3,7 +3,7 @@ package io.curvefs.metaserver.state;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.CommitExtents;
@@ -39,7 +39,7 @@ class PreallocatedRangesTest {
     Invariants.check(Machine.FILE_SYSTEM, List.of(machine.rows));
   }
 
-  private InodeExtras promise(long begin, long end) throws StatusException {
+  private InodeExtras promise(long begin, long end) throws ErrorCodeException {
     Promise.Builder promise = Promise.newBuilder().setInode(file).setKind(Promise.Kind.KEEP_LENGTH);
     promise.getSpanBuilder().setBegin(begin).setEnd(end);
     return machine.execute(MutateRequest.newBuilder().setPromise(promise)).getInode().getExtras();

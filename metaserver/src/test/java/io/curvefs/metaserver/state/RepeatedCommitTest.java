@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -118,7 +118,7 @@ class RepeatedCommitTest {
     assertThatThrownBy(
             () -> machine.execute(MutateRequest.newBuilder().setCommit(commit.setRepeated(true))))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.CHANGED));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.CHANGED));
     assertThat(slices()).isEmpty();
   }
 

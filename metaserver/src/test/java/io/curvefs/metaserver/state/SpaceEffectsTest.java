@@ -152,18 +152,18 @@ class SpaceEffectsTest {
 
   private List<BlockRange> quarantined() {
     return machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 1000).stream()
-        .map(SpaceRows::blocksOf)
+        .map(VolumeSpaceRows::blocksOf)
         .toList();
   }
 
   private List<BlockRange> reserved() {
     return machine.rows.scan(RowKeys.reservations(Machine.FILE_SYSTEM), null, 1000).stream()
-        .map(SpaceRows::blocksOf)
+        .map(VolumeSpaceRows::blocksOf)
         .toList();
   }
 
   private HeldBlockGroup group() {
-    return new SpaceRows(machine.rows, Machine.FILE_SYSTEM).heldBlockGroup(GROUP);
+    return new VolumeSpaceRows(machine.rows, Machine.FILE_SYSTEM).heldBlockGroup(GROUP);
   }
 
   private Inode file() {
@@ -427,7 +427,7 @@ class SpaceEffectsTest {
                     .addAddresses(GROUP + GROUP_BLOCKS));
     machine.apply(drop);
 
-    SpaceRows space = new SpaceRows(machine.rows, Machine.FILE_SYSTEM);
+    VolumeSpaceRows space = new VolumeSpaceRows(machine.rows, Machine.FILE_SYSTEM);
     assertThat(space.heldBlockGroup(GROUP)).isNull();
     assertThat(space.heldBlockGroup(GROUP + GROUP_BLOCKS).getBlocks()).isEqualTo(200);
   }

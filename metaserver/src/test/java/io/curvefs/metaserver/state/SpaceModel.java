@@ -141,12 +141,12 @@ abstract class SpaceModel {
       }
     }
     for (Row row : machine.rows.scan(RowKeys.reservations(), null, 10_000)) {
-      for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
+      for (long block : blocks(BlockRangeProtoConverter.message(VolumeSpaceRows.blocksOf(row)))) {
         found.put(block, "session " + RowKeys.sessionOfReservation(row.key()));
       }
     }
     for (Row row : machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 10_000)) {
-      for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
+      for (long block : blocks(BlockRangeProtoConverter.message(VolumeSpaceRows.blocksOf(row)))) {
         found.put(block, "rests");
       }
     }

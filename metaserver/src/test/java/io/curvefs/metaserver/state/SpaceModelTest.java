@@ -323,7 +323,7 @@ class SpaceModelTest extends SpaceModel {
     for (Row row : machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 100)) {
       if (random.nextBoolean()) {
         release.addKeys(ByteString.copyFrom(row.key()));
-        for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
+        for (long block : blocks(BlockRangeProtoConverter.message(VolumeSpaceRows.blocksOf(row)))) {
           assertThat(owners.remove(block)).isEqualTo("rests");
         }
       }

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.Invariants;
@@ -62,7 +62,7 @@ class TrashTableTest {
     return ByteString.copyFromUtf8(text);
   }
 
-  private long create(long parent, String name, FileType type) throws StatusException {
+  private long create(long parent, String name, FileType type) throws ErrorCodeException {
     return machine
         .execute(
             MutateRequest.newBuilder()
@@ -77,25 +77,25 @@ class TrashTableTest {
         .getId();
   }
 
-  private void unlink(long parent, String name) throws StatusException {
+  private void unlink(long parent, String name) throws ErrorCodeException {
     machine.execute(
         MutateRequest.newBuilder()
             .setUnlink(Unlink.newBuilder().setParent(parent).setName(bytes(name))));
   }
 
-  private void removeDir(String name) throws StatusException {
+  private void removeDir(String name) throws ErrorCodeException {
     machine.execute(
         MutateRequest.newBuilder()
             .setRemoveDir(RemoveDir.newBuilder().setParent(ROOT).setName(bytes(name))));
   }
 
-  private void restore(long parent, long inode) throws StatusException {
+  private void restore(long parent, long inode) throws ErrorCodeException {
     machine.execute(
         MutateRequest.newBuilder()
             .setRestore(Restore.newBuilder().setParent(parent).addInodes(inode)));
   }
 
-  private Outcome.Kind empty(long until, long inode) throws StatusException {
+  private Outcome.Kind empty(long until, long inode) throws ErrorCodeException {
     return machine
         .execute(
             MutateRequest.newBuilder()
@@ -111,11 +111,11 @@ class TrashTableTest {
     return machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 10).size();
   }
 
-  private void write(long file) throws StatusException {
+  private void write(long file) throws ErrorCodeException {
     write(file, 0);
   }
 
-  private void write(long file, int chunk) throws StatusException {
+  private void write(long file, int chunk) throws ErrorCodeException {
     machine.execute(
         MutateRequest.newBuilder()
             .setCommit(
@@ -237,7 +237,7 @@ class TrashTableTest {
   }
 
   private long trashedBytes() {
-    return new TrashRows(machine.rows, Machine.FILE_SYSTEM).bytes("");
+    return new TrashRowReader(machine.rows, Machine.FILE_SYSTEM).bytes("");
   }
 
   @Test
@@ -264,11 +264,11 @@ class TrashTableTest {
         .isEqualTo(Outcome.Kind.CONFLICT);
     assertThatThrownBy(() -> create(directory, "x", FileType.REGULAR))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ESTALE));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ESTALE));
   }
 
   private ReadReply list(ListTrash.Builder list, int limit) {
-    return new TrashRows(machine.rows, Machine.FILE_SYSTEM).list(list.build(), limit);
+    return new TrashRowReader(machine.rows, Machine.FILE_SYSTEM).list(list.build(), limit);
   }
 
   @Test

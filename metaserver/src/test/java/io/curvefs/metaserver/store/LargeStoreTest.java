@@ -21,17 +21,19 @@ class LargeStoreTest {
   private static final byte[] TABLE = {1};
 
   @TempDir Path directory;
-  private final StoreResources resources = new StoreResources(64 << 20, WRITE_BUFFER_MIB << 20);
-  private final List<StateStore> stores = new ArrayList<>();
+  private final SharedRocksDbMemory resources =
+      new SharedRocksDbMemory(64 << 20, WRITE_BUFFER_MIB << 20);
+  private final List<ReplicaRowStore> stores = new ArrayList<>();
 
   @AfterEach
   void close() {
-    stores.forEach(StateStore::close);
+    stores.forEach(ReplicaRowStore::close);
     resources.close();
   }
 
-  private StateStore open() throws IOException {
-    stores.add(StateStore.open(directory.resolve("store" + stores.size()), resources, why -> {}));
+  private ReplicaRowStore open() throws IOException {
+    stores.add(
+        ReplicaRowStore.open(directory.resolve("store" + stores.size()), resources, why -> {}));
     return stores.get(stores.size() - 1);
   }
 
@@ -40,7 +42,7 @@ class LargeStoreTest {
   }
 
   /** Writes rows of 1 KiB, 64 at a time. */
-  private static void write(StateStore store, int mib) {
+  private static void write(ReplicaRowStore store, int mib) {
     for (int first = 0; first < mib << 10; first += 64) {
       WriteSet rows = new WriteSet(store);
       for (int i = first; i < first + 64; i++) {
@@ -52,8 +54,8 @@ class LargeStoreTest {
 
   @Test
   void idle_stores_give_up_the_write_buffer_to_a_busy_one() throws Exception {
-    StateStore idle = open();
-    StateStore busy = open();
+    ReplicaRowStore idle = open();
+    ReplicaRowStore busy = open();
     write(idle, WRITE_BUFFER_MIB / 2 - 2);
     assertThat(idle.sizeStats().fileBytes()).isZero();
 
@@ -68,7 +70,7 @@ class LargeStoreTest {
 
   @Test
   void a_scan_stops_at_its_last_row() throws Exception {
-    StateStore store = open();
+    ReplicaRowStore store = open();
     write(store, 1);
     WriteSet removal = new WriteSet(store);
     for (int i = 3; i < 1000; i++) {
@@ -76,7 +78,7 @@ class LargeStoreTest {
     }
     store.write(removal);
     try (RocksDB any = RocksDB.open(directory.resolve("any").toString());
-        StateStore.RowSnapshot snapshot = store.snapshot()) {
+        ReplicaRowStore.RowSnapshot snapshot = store.snapshot()) {
       any.setPerfLevel(PerfLevel.ENABLE_COUNT); // of this thread, in all stores
       any.getPerfContext().reset();
 

@@ -28,7 +28,7 @@ class StateStoreTest {
 
   @TempDir Path directory;
 
-  private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
 
   @AfterEach
   void close() {
@@ -37,11 +37,11 @@ class StateStoreTest {
 
   private final List<String> damage = new ArrayList<>();
 
-  private StateStore open(Path store) throws IOException {
-    return StateStore.open(store, resources, damage::add);
+  private ReplicaRowStore open(Path store) throws IOException {
+    return ReplicaRowStore.open(store, resources, damage::add);
   }
 
-  private static void put(StateStore store, byte[] value) {
+  private static void put(ReplicaRowStore store, byte[] value) {
     WriteSet changes = new WriteSet(store);
     changes.put(KEY, value);
     store.write(changes);
@@ -49,7 +49,7 @@ class StateStoreTest {
 
   private Path checkpoint(byte[] value) throws IOException {
     Path target = directory.resolve("checkpoint-" + value[0]);
-    try (StateStore store = open(directory.resolve("source-" + value[0]))) {
+    try (ReplicaRowStore store = open(directory.resolve("source-" + value[0]))) {
       put(store, value);
       store.checkpoint(target);
     }
@@ -65,7 +65,7 @@ class StateStoreTest {
   @Test
   void damaged_rows_are_told_of() throws Exception {
     Path source = directory.resolve("source");
-    try (StateStore store = open(source)) {
+    try (ReplicaRowStore store = open(source)) {
       put(store, OLD);
       store.checkpoint(directory.resolve("flushed")); // as a table file
     }
@@ -77,8 +77,8 @@ class StateStoreTest {
     byte[] bytes = Files.readAllBytes(table);
     bytes[5] ^= 1; // in the first block of rows
     Files.write(table, bytes);
-    try (StateStore store = open(source)) {
-      assertThatThrownBy(() -> store.get(KEY)).isInstanceOf(StoreFailedException.class);
+    try (ReplicaRowStore store = open(source)) {
+      assertThatThrownBy(() -> store.get(KEY)).isInstanceOf(RowStoreFailedException.class);
       assertThat(damage).singleElement().asString().contains("checksum");
     }
   }
@@ -94,12 +94,12 @@ class StateStoreTest {
   @Test
   void a_restored_store_has_the_rows_of_the_checkpoint_and_keeps_them() throws IOException {
     Path state = directory.resolve("state");
-    try (StateStore store = open(state)) {
+    try (ReplicaRowStore store = open(state)) {
       put(store, OLD);
       store.restore(checkpoint(NEW));
       assertThat(store.get(KEY)).isEqualTo(NEW);
     }
-    try (StateStore store = open(state)) {
+    try (ReplicaRowStore store = open(state)) {
       assertThat(store.get(KEY)).isEqualTo(NEW);
     }
   }
@@ -121,12 +121,12 @@ class StateStoreTest {
       Files.writeString(current, "MANIFEST-" + i + "\n");
     }
     Path state = directory.resolve("state");
-    try (StateStore store = open(state)) {
+    try (ReplicaRowStore store = open(state)) {
       put(store, OLD);
       assertThatThrownBy(() -> store.restore(broken)).isInstanceOf(IOException.class);
     }
 
-    try (StateStore store = open(state)) {
+    try (ReplicaRowStore store = open(state)) {
       assertThat(store.get(KEY)).isNull();
       store.restore(checkpoint(NEW));
       assertThat(store.get(KEY)).isEqualTo(NEW);
@@ -147,7 +147,7 @@ class StateStoreTest {
       }
       Files.createFile(state.resolve("CURRENT.new"));
 
-      try (StateStore store = open(state)) {
+      try (ReplicaRowStore store = open(state)) {
         assertThat(store.get(KEY)).isNull();
         store.restore(checkpoint);
         assertThat(store.get(KEY)).isEqualTo(NEW);
@@ -157,9 +157,9 @@ class StateStoreTest {
 
   @Test
   void frozen_rows_stay_as_they_were() throws IOException {
-    try (StateStore store = open(directory.resolve("state"))) {
+    try (ReplicaRowStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (StateStore.RowSnapshot frozen = store.snapshot()) {
+      try (ReplicaRowStore.RowSnapshot frozen = store.snapshot()) {
         put(store, NEW);
 
         assertThat(frozen.get(KEY)).isEqualTo(OLD);
@@ -172,9 +172,9 @@ class StateStoreTest {
 
   @Test
   void frozen_rows_of_a_store_that_was_restored_are_refused() throws IOException {
-    try (StateStore store = open(directory.resolve("state"))) {
+    try (ReplicaRowStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (StateStore.RowSnapshot frozen = store.snapshot()) {
+      try (ReplicaRowStore.RowSnapshot frozen = store.snapshot()) {
         store.restore(checkpoint(NEW));
 
         assertThatThrownBy(() -> frozen.get(KEY)).isInstanceOf(IllegalStateException.class);
@@ -184,7 +184,7 @@ class StateStoreTest {
 
   @Test
   void the_row_before_a_key_is_found_under_its_prefix_only() throws IOException {
-    try (StateStore store = open(directory.resolve("state"))) {
+    try (ReplicaRowStore store = open(directory.resolve("state"))) {
       put(store, OLD);
 
       assertThat(store.lower(new byte[] {1}, new byte[] {1, 9}).key()).isEqualTo(KEY);
@@ -197,7 +197,7 @@ class StateStoreTest {
   @Test
   void rows_under_a_prefix_are_found_without_looking_at_deleted_ones_beyond() throws Exception {
     byte[] asked = {2, 5};
-    try (StateStore store = open(directory.resolve("state"));
+    try (ReplicaRowStore store = open(directory.resolve("state"));
         RocksDB any = RocksDB.open(directory.resolve("any").toString())) {
       for (byte table = 1; table <= 3; table += 2) {
         for (int i = 0; i < 1_000; i++) {
@@ -227,10 +227,10 @@ class StateStoreTest {
     byte[] absent = {7};
     byte[] deleted = {8};
     Path state = directory.resolve("state");
-    try (StateStore store = open(state)) {
+    try (ReplicaRowStore store = open(state)) {
       put(store, OLD);
     }
-    try (StateStore store = open(state);
+    try (ReplicaRowStore store = open(state);
         RocksDB any = RocksDB.open(directory.resolve("any").toString())) {
       assertThat(store.writerView().get(KEY)).isEqualTo(OLD);
       assertThat(store.writerView().get(absent)).isNull();
@@ -260,7 +260,7 @@ class StateStoreTest {
     byte[] longer = {2};
     AtomicInteger written = new AtomicInteger();
     ExecutorService readers = Executors.newFixedThreadPool(3);
-    try (StateStore store = open(directory.resolve("state"))) {
+    try (ReplicaRowStore store = open(directory.resolve("state"))) {
       write(store, remembered, longer, 0);
       List<Future<?>> reading = new ArrayList<>();
       for (int i = 0; i < 3; i++) {
@@ -293,7 +293,7 @@ class StateStoreTest {
     }
   }
 
-  private static void write(StateStore store, byte[] remembered, byte[] longer, int number) {
+  private static void write(ReplicaRowStore store, byte[] remembered, byte[] longer, int number) {
     WriteSet changes = new WriteSet(store);
     changes.put(remembered, ByteBuffer.allocate(4).putInt(number).array());
     changes.put(longer, ByteBuffer.allocate(2048).putInt(number).array());

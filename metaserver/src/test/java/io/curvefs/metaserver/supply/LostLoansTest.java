@@ -3,10 +3,10 @@ package io.curvefs.metaserver.supply;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.state.BlockRanges;
-import io.curvefs.metaserver.state.SpaceRows;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.AskLoan;
@@ -76,17 +76,17 @@ class LostLoansTest extends SpaceBorrowerFixture {
   void a_late_copy_of_an_end_ends_no_later_loan() throws Exception {
     reserve(1, BLOCKS);
     reserve(1, 1);
-    SpaceRows.LentBlocks first = rows(2).lentTo(1);
+    VolumeSpaceRows.LentBlocks first = rows(2).lentTo(1);
     giveBack(1);
     reserve(1, 60);
-    SpaceRows.LentBlocks second = rows(2).lentTo(1);
+    VolumeSpaceRows.LentBlocks second = rows(2).lentTo(1);
     assertThat(second.lastNumber()).isGreaterThan(first.lastNumber());
     EndLoans.Builder late =
         EndLoans.newBuilder()
             .setFileSystem(LocalGroup.FILE_SYSTEM)
             .setBorrower(1)
             .setNumberMax(first.lastNumber());
-    first.ranges().forEach(range -> late.addRanges(BlockRanges.message(range)));
+    first.ranges().forEach(range -> late.addRanges(BlockRangeProtoConverter.message(range)));
     groups.get(2).apply(LogEntry.newBuilder().setEndLoans(late));
     assertThat(rows(2).lentTo(1).lastNumber()).isEqualTo(second.lastNumber());
     assertThat(count(rows(2).lentTo(1).ranges())).isGreaterThanOrEqualTo(60);
@@ -137,7 +137,9 @@ class LostLoansTest extends SpaceBorrowerFixture {
           }
         }
       } catch (ExecutionException e) {
-        assertThat(e).as("seed %d, step %d", seed, step).hasCauseInstanceOf(StatusException.class);
+        assertThat(e)
+            .as("seed %d, step %d", seed, step)
+            .hasCauseInstanceOf(ErrorCodeException.class);
       }
       checkRows();
     }

@@ -3,14 +3,14 @@ package io.curvefs.metaserver.supply;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
-import io.curvefs.metaserver.state.BlockRanges;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.SpaceAudit;
-import io.curvefs.metaserver.state.SpaceRows;
-import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -71,21 +71,21 @@ abstract class SpaceBorrowerFixture {
   final SpaceBorrower loans = new SpaceBorrower(way, () -> nanos, Duration.ofMillis(1));
 
   /** Asks the groups here, now and then in vain, twice, or long after. */
-  final class Way implements LenderClient {
+  final class Way implements BlockLoanClient {
     boolean faulty;
     int silent;
     final Deque<Runnable> late = new ArrayDeque<>();
 
     @Override
-    public List<GroupId> others(int fileSystem, GroupId borrower) {
+    public List<RaftGroupId> others(int fileSystem, RaftGroupId borrower) {
       return groups.keySet().stream()
           .filter(id -> id != borrower.value())
-          .map(GroupId::new)
+          .map(RaftGroupId::new)
           .toList();
     }
 
     private CompletableFuture<ParticipateReply> ask(
-        GroupId lender, ParticipateRequest.Builder request) {
+        RaftGroupId lender, ParticipateRequest.Builder request) {
       if (lender.value() == silent) {
         return lost();
       }
@@ -109,7 +109,8 @@ abstract class SpaceBorrowerFixture {
       return handle(lender, sent);
     }
 
-    private CompletableFuture<ParticipateReply> handle(GroupId lender, ParticipateRequest sent) {
+    private CompletableFuture<ParticipateReply> handle(
+        RaftGroupId lender, ParticipateRequest sent) {
       LocalGroup local = groups.get(lender.value());
       return ParticipantRequestHandler.handle(local.group(), sent, Runnable::run)
           .whenComplete(
@@ -118,23 +119,23 @@ abstract class SpaceBorrowerFixture {
     }
 
     private <T> CompletableFuture<T> lost() {
-      return CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "lost"));
+      return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "lost"));
     }
 
     @Override
-    public CompletableFuture<Loan> lend(GroupId lender, AskLoan ask) {
+    public CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan ask) {
       return this.ask(lender, ParticipateRequest.newBuilder().setAskLoan(ask))
           .thenApply(ParticipateReply::getLoan);
     }
 
     @Override
-    public CompletableFuture<Loan> renew(GroupId lender, RenewLoans renew) {
+    public CompletableFuture<Loan> renew(RaftGroupId lender, RenewLoans renew) {
       return ask(lender, ParticipateRequest.newBuilder().setRenewLoans(renew))
           .thenApply(ParticipateReply::getLoan);
     }
 
     @Override
-    public CompletableFuture<Void> end(GroupId lender, EndLoans end) {
+    public CompletableFuture<Void> end(RaftGroupId lender, EndLoans end) {
       return ask(lender, ParticipateRequest.newBuilder().setEndLoans(end)).thenApply(done -> null);
     }
   }
@@ -142,7 +143,7 @@ abstract class SpaceBorrowerFixture {
   @BeforeEach
   void start() throws Exception {
     for (int id = 1; id <= GROUPS; id++) {
-      LocalGroup local = new LocalGroup(directory.resolve("group" + id), new GroupId(id));
+      LocalGroup local = new LocalGroup(directory.resolve("group" + id), new RaftGroupId(id));
       groups.put(id, local);
       reserved.put(id, new ArrayList<>());
       local.apply(
@@ -187,7 +188,7 @@ abstract class SpaceBorrowerFixture {
               .allocate(pool, new AllocationRequest(blocks, blocks, 0, 1000, false));
       if (!taken.isEmpty()) {
         ReserveBlocks.Builder reserve = ReserveBlocks.newBuilder();
-        taken.forEach(range -> reserve.addRanges(BlockRanges.message(range)));
+        taken.forEach(range -> reserve.addRanges(BlockRangeProtoConverter.message(range)));
         Outcome outcome = local.apply(Effect.newBuilder().setReserveBlocks(reserve));
         assertThat(outcome.getKind()).as("seed %d", seed).isEqualTo(Outcome.Kind.APPLIED);
         reserved.get(id).addAll(taken);
@@ -211,7 +212,8 @@ abstract class SpaceBorrowerFixture {
         .get(id)
         .apply(
             Effect.newBuilder()
-                .setReturnBlocks(ReturnBlocks.newBuilder().addRanges(BlockRanges.message(range))));
+                .setReturnBlocks(
+                    ReturnBlocks.newBuilder().addRanges(BlockRangeProtoConverter.message(range))));
     reserved.get(id).remove(range);
   }
 
@@ -241,7 +243,7 @@ abstract class SpaceBorrowerFixture {
     Set<Long> all = new HashSet<>();
     for (int id = 1; id <= GROUPS; id++) {
       // Of one moment: what was asked for may still be given back.
-      try (StateStore.RowSnapshot rows = groups.get(id).group().raft().freezeRows()) {
+      try (ReplicaRowStore.RowSnapshot rows = groups.get(id).group().raft().freezeRows()) {
         Invariants.checkSpace(LocalGroup.FILE_SYSTEM, rows);
       } catch (AssertionError e) {
         throw new AssertionError("seed " + seed, e);
@@ -270,8 +272,8 @@ abstract class SpaceBorrowerFixture {
                                 .setBlocks(BLOCKS + GROWN))));
   }
 
-  SpaceRows rows(int id) {
-    return new SpaceRows(groups.get(id).group().rows(), LocalGroup.FILE_SYSTEM);
+  VolumeSpaceRows rows(int id) {
+    return new VolumeSpaceRows(groups.get(id).group().rows(), LocalGroup.FILE_SYSTEM);
   }
 
   static long count(List<BlockRange> ranges) {

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.entry;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.store.RowKeys;
@@ -137,7 +137,7 @@ class SpaceBorrowerTest extends SpaceBorrowerFixture {
       throws Exception {
     way.silent = 2;
     assertThat(reserve(1, 2 * BLOCKS)).isEqualTo(BorrowResult.SOME);
-    assertThatThrownBy(() -> reserve(1, 1)).hasCauseInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> reserve(1, 1)).hasCauseInstanceOf(ErrorCodeException.class);
     way.silent = 0;
     assertThat(reserve(1, BLOCKS)).isEqualTo(BorrowResult.SOME);
     assertThat(reserve(1, 1)).isEqualTo(BorrowResult.NONE);

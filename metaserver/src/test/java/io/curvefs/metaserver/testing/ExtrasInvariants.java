@@ -15,9 +15,9 @@ import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -124,7 +124,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
     long bytes = 0;
     for (RowView.Row row : rows(RowKeys.chunks(fileSystem, inode.getId()))) {
       Chunk chunk = RowView.parse(row.value(), Chunk.parser());
-      for (Extent piece : ExtentOverlay.of(chunk.getExtentsList()).flattened()) {
+      for (Extent piece : VisibleExtents.of(chunk.getExtentsList()).flattened()) {
         long begin =
             (long) RowKeys.chunkIndexOf(row.key()) * ChunkLayout.CHUNK_BYTES
                 + piece.getChunkOffset();
@@ -141,7 +141,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
     for (RowView.Row row : rows(RowKeys.chunks(fileSystem))) {
       Chunk chunk = RowView.parse(row.value(), Chunk.parser());
       if (chunk.getShared()) {
-        for (Slice slice : BlockSet.of(chunk.getExtentsList()).toSlices()) {
+        for (Slice slice : ReferencedObjectSet.of(chunk.getExtentsList()).toSlices()) {
           byte[] key = RowKeys.sharedSlice(fileSystem, slice.getId(), RowKeys.inodeOf(row.key()));
           assertThat(expected.put(ByteString.copyFrom(key), slice))
               .as("a slice in two chunks of a file")

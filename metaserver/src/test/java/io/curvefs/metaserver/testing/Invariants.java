@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.SpaceAudit;
-import io.curvefs.metaserver.state.SpaceRows;
-import io.curvefs.metaserver.state.TrashRows;
+import io.curvefs.metaserver.state.TrashRowReader;
+import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockExtent;
@@ -18,7 +18,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Trashed;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import io.curvefs.space.BlockRange;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
@@ -128,7 +128,7 @@ public final class Invariants {
       }
     }
     for (RowView.Row row : view.scan(RowKeys.reservations(fileSystem), null, ALL)) {
-      BlockRange range = SpaceRows.blocksOf(row);
+      BlockRange range = VolumeSpaceRows.blocksOf(row);
       own(owners, range.address(), range.count(), "session");
       for (BlockRange part : range.splitAtMultiplesOf(32_768)) {
         reserved.merge(part.address() >> 15, part.count(), Integer::sum);
@@ -138,7 +138,7 @@ public final class Invariants {
       }
     }
     for (RowView.Row row : view.scan(RowKeys.quarantine(fileSystem), null, ALL)) {
-      BlockRange range = SpaceRows.blocksOf(row);
+      BlockRange range = VolumeSpaceRows.blocksOf(row);
       own(owners, range.address(), range.count(), "quarantine");
       range
           .splitAtMultiplesOf(32_768)
@@ -204,7 +204,7 @@ public final class Invariants {
       if (inode.getAllocated() > 0) {
         bytes
             .computeIfAbsent(partition, p -> new TreeMap<>())
-            .merge(TrashRows.poolSet(inode), inode.getAllocated(), Long::sum);
+            .merge(TrashRowReader.poolSet(inode), inode.getAllocated(), Long::sum);
       }
     }
     assertThat(found).as("rows of the trash without an inode").isEmpty();
@@ -284,7 +284,7 @@ public final class Invariants {
               long allocated = 0;
               for (RowView.Row found : view.scan(RowKeys.chunks(fileSystem, id), null, ALL)) {
                 Chunk row = RowView.parse(found.value(), Chunk.parser());
-                allocated += ExtentOverlay.of(row.getExtentsList()).allocated();
+                allocated += VisibleExtents.of(row.getExtentsList()).allocated();
                 allocated +=
                     row.getBlocksList().stream().mapToLong(e -> 4096L * e.getCount()).sum();
               }

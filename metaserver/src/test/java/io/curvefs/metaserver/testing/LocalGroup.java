@@ -1,17 +1,17 @@
 package io.curvefs.metaserver.testing;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.DiscardOffers;
+import io.curvefs.metaserver.group.BlockDiscardDispatcher;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.state.PartitionReplica;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.LogEntryApplier;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Discard;
@@ -37,19 +37,19 @@ public final class LocalGroup implements AutoCloseable {
   private static final RaftSettings SETTINGS = new RaftSettings(200, 3600, 0, 5_000);
   private static final int SECONDS_MAX = 20;
 
-  private final GroupId id;
+  private final RaftGroupId id;
   private final Path directory;
-  private final StoreResources resources = new StoreResources(16 << 20, 16 << 20);
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
   private final HostPort address;
   private final RaftHost host;
   private final ForegroundLoad foreground = new ForegroundLoad(() -> 0);
-  private DataGroup group;
+  private MetadataRaftGroup group;
 
   public LocalGroup(Path directory) throws Exception {
-    this(directory, new GroupId(1));
+    this(directory, new RaftGroupId(1));
   }
 
-  public LocalGroup(Path directory, GroupId id) throws Exception {
+  public LocalGroup(Path directory, RaftGroupId id) throws Exception {
     this.id = id;
     this.directory = directory;
     this.address = new HostPort("127.0.0.1", FreePorts.one());
@@ -65,8 +65,8 @@ public final class LocalGroup implements AutoCloseable {
 
   private void start() throws Exception {
     group =
-        new DataGroup(
-            startGroup(id, host, address, directory, new PartitionReplica()),
+        new MetadataRaftGroup(
+            startGroup(id, host, address, directory, new DataGroupStateMachine()),
             session -> false,
             foreground);
     while (group.leadership() == null) {
@@ -78,19 +78,19 @@ public final class LocalGroup implements AutoCloseable {
   }
 
   /** Starts a group with this server as its only member. */
-  public static <O> RaftGroup<O> startGroup(
+  public static <O> RaftGroupReplica<O> startGroup(
       RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
       throws Exception {
-    return startGroup(new GroupId(1), host, address, directory, replica);
+    return startGroup(new RaftGroupId(1), host, address, directory, replica);
   }
 
-  private static <O> RaftGroup<O> startGroup(
-      GroupId id, RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
+  private static <O> RaftGroupReplica<O> startGroup(
+      RaftGroupId id, RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
       throws Exception {
     return host.startGroup(id, directory, List.of(address), replica, kind -> {});
   }
 
-  public DataGroup group() {
+  public MetadataRaftGroup group() {
     return group;
   }
 
@@ -137,7 +137,7 @@ public final class LocalGroup implements AutoCloseable {
 
   /** Does at once what a mount does with blocks that have rested. */
   public void discardRested() {
-    DiscardOffers offers = leadership().discards();
+    BlockDiscardDispatcher offers = leadership().discards();
     SessionId mount = new SessionId(1);
     offers.done(
         mount,

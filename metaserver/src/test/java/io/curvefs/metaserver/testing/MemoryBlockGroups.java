@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.testing;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.supply.BlockGroupSource;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
@@ -48,7 +48,7 @@ public final class MemoryBlockGroups implements BlockGroupSource {
   }
 
   private static <T> CompletableFuture<T> noAnswer() {
-    return CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "silent"));
+    return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "silent"));
   }
 
   @Override

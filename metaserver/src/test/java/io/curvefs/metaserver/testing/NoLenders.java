@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.testing;
 
-import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.supply.LenderClient;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.supply.BlockLoanClient;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.Loan;
@@ -10,24 +10,24 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** A file system with one raft group. */
-public final class NoLenders implements LenderClient {
+public final class NoLenders implements BlockLoanClient {
   @Override
-  public List<GroupId> others(int fileSystem, GroupId borrower) {
+  public List<RaftGroupId> others(int fileSystem, RaftGroupId borrower) {
     return List.of();
   }
 
   @Override
-  public CompletableFuture<Loan> lend(GroupId lender, AskLoan ask) {
+  public CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan ask) {
     throw new AssertionError("there is no other raft group");
   }
 
   @Override
-  public CompletableFuture<Loan> renew(GroupId lender, RenewLoans renew) {
+  public CompletableFuture<Loan> renew(RaftGroupId lender, RenewLoans renew) {
     throw new AssertionError("there is no other raft group");
   }
 
   @Override
-  public CompletableFuture<Void> end(GroupId lender, EndLoans end) {
+  public CompletableFuture<Void> end(RaftGroupId lender, EndLoans end) {
     throw new AssertionError("there is no other raft group");
   }
 }

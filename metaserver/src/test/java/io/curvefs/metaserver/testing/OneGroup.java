@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.testing;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.proto.VolumeStorage;
 import org.jspecify.annotations.Nullable;
@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
  */
 public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlacement {
   @Override
-  public GroupId groupOf(int fileSystem, int partition) {
-    return new GroupId(1);
+  public RaftGroupId groupOf(int fileSystem, int partition) {
+    return new RaftGroupId(1);
   }
 
   @Override

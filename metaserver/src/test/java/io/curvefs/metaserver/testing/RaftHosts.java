@@ -3,7 +3,7 @@ package io.curvefs.metaserver.testing;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import java.io.IOException;
@@ -18,7 +18,7 @@ public final class RaftHosts {
       HostPort address,
       String cluster,
       Path logs,
-      StoreResources resources,
+      SharedRocksDbMemory resources,
       RaftSettings settings,
       Consumer<String> fatal)
       throws IOException {

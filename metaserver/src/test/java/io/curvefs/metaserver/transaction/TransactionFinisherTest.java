@@ -2,7 +2,7 @@ package io.curvefs.metaserver.transaction;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -37,13 +37,13 @@ class TransactionFinisherTest {
               told.add(group + (request.getFinish().getCommit() ? " commits" : " lets go"));
               return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
             }
-            assertThat(group).isEqualTo(new GroupId(ID.getHomeGroup()));
+            assertThat(group).isEqualTo(new RaftGroupId(ID.getHomeGroup()));
             return CompletableFuture.completedFuture(
                 ParticipateReply.newBuilder().setStatus(answers.remove()).build());
           });
 
   private List<String> toldOfTwo() throws InterruptedException {
-    finisher.finishInDoubt(ID, List.of(new GroupId(2), new GroupId(3)));
+    finisher.finishInDoubt(ID, List.of(new RaftGroupId(2), new RaftGroupId(3)));
     return List.of(
         String.valueOf(told.poll(60, TimeUnit.SECONDS)),
         String.valueOf(told.poll(60, TimeUnit.SECONDS)));

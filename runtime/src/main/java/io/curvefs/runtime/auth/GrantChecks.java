@@ -1,7 +1,7 @@
 package io.curvefs.runtime.auth;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Grant;
 
 /**
@@ -39,12 +39,12 @@ public final class GrantChecks {
   }
 
   /** Returns the error for a request that the grant does not permit. */
-  public static StatusException permissionDenied(Grant grant) {
+  public static ErrorCodeException permissionDenied(Grant grant) {
     String what =
         grant.getFileSystem() == 0
             ? "everything"
             : "file system '" + grant.getFileSystemName() + "'";
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.NOT_GRANTED,
         ("permission denied: %s is only for %s %s; an admin can create another with"
                 + " 'curvefs cluster token create'")

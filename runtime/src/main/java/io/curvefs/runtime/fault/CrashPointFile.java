@@ -12,7 +12,7 @@ import java.util.Optional;
  * that it reaches. It renames the file before halting, so a concurrent disarm either takes effect
  * in time or detects the crash. Thread-safe.
  */
-public final class CrashPointFile implements FaultPoint.CrashTrigger {
+public final class CrashPointFile implements CrashPoint.CrashTrigger {
   private final Path file;
 
   public CrashPointFile(Path file) {
@@ -28,7 +28,7 @@ public final class CrashPointFile implements FaultPoint.CrashTrigger {
   }
 
   /** Arms the points: from now on the process halts when it reaches one of them. */
-  public void arm(Collection<FaultPoint> points) throws IOException {
+  public void arm(Collection<CrashPoint> points) throws IOException {
     Path whole = withSuffix("new");
     Files.write(whole, points.stream().map(Enum::name).toList());
     Files.move(whole, file, StandardCopyOption.ATOMIC_MOVE);
@@ -39,9 +39,9 @@ public final class CrashPointFile implements FaultPoint.CrashTrigger {
    *
    * @return the point at which the process has halted or is about to halt, if any
    */
-  public Optional<FaultPoint> disarm() throws IOException {
+  public Optional<CrashPoint> disarm() throws IOException {
     if (!Files.deleteIfExists(file)) {
-      for (FaultPoint point : FaultPoint.values()) {
+      for (CrashPoint point : CrashPoint.values()) {
         if (Files.deleteIfExists(withSuffix(point.name()))) {
           return Optional.of(point);
         }
@@ -52,7 +52,7 @@ public final class CrashPointFile implements FaultPoint.CrashTrigger {
 
   /** Called by the target process itself. */
   @Override
-  public boolean shouldCrash(FaultPoint at) {
+  public boolean shouldCrash(CrashPoint at) {
     try {
       if (!Files.exists(file) || !Files.readAllLines(file).contains(at.name())) {
         return false;

@@ -2,7 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.runtime.auth.AccessToken;
@@ -91,7 +91,7 @@ public final class ClientCredentials {
    * Loads the tokens on first use and after an authentication failure. Blocks, so it must not run
    * on an I/O thread.
    */
-  void load() throws StatusException {
+  void load() throws ErrorCodeException {
     if (isLoaded) {
       return;
     }
@@ -99,7 +99,7 @@ public final class ClientCredentials {
       loadedTokens = source == null ? List.of() : source.read();
       isLoaded = true;
     } catch (IOException e) {
-      throw new StatusException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
+      throw new ErrorCodeException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
     }
   }
 
@@ -144,16 +144,16 @@ public final class ClientCredentials {
    * Selects the tokens to present to a server that has authenticated with a certificate; null for
    * anonymous credentials.
    *
-   * @throws StatusException if this client has no token for the server's cluster
+   * @throws ErrorCodeException if this client has no token for the server's cluster
    */
   @Nullable EnterRequest authRequestFor(HostPort server, ByteString fingerprint)
-      throws StatusException {
+      throws ErrorCodeException {
     if (source == null) {
       return null;
     }
     // retryable: the right cluster may come back
     if (cluster != null && !fingerprint.equals(cluster)) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.UNREACHABLE,
           ("a different cluster now responds at %s: is the disk of that metaserver's"
                   + " --data-dir mounted?")
@@ -194,21 +194,21 @@ public final class ClientCredentials {
   }
 
   /** Returns the error for a failed TLS handshake. */
-  StatusException handshakeFailedError(HostPort server) {
+  ErrorCodeException handshakeFailedError(HostPort server) {
     if (isBoundToCluster()) { // a handshake succeeded earlier, so the token is not the cause
-      return new StatusException(
+      return new ErrorCodeException(
           ErrorCode.UNREACHABLE,
           "TLS handshake with " + server + " failed: is its metaserver running?");
     }
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.UNREACHABLE,
         ("the metaserver at %s does not use TLS, which the token in %s requires: if"
                 + " authentication is disabled on that cluster, do not use the token")
             .formatted(server, tokenLocation()));
   }
 
-  private StatusException wrongClusterError(HostPort server) {
-    return new StatusException(
+  private ErrorCodeException wrongClusterError(HostPort server) {
+    return new ErrorCodeException(
         ErrorCode.BAD_TOKEN,
         ("the token in %s belongs to a different cluster than the metaserver at %s:"
                 + " create one for that cluster with 'curvefs cluster token create', or use none"
@@ -217,8 +217,8 @@ public final class ClientCredentials {
             .formatted(tokenLocation(), server));
   }
 
-  StatusException missingTokenError(HostPort server) {
-    return new StatusException(
+  ErrorCodeException missingTokenError(HostPort server) {
+    return new ErrorCodeException(
         ErrorCode.NO_TOKEN,
         ("authentication required: no token found for the cluster at %s; run 'curvefs"
                 + " cluster token create' on a metaserver host, and put its output into %s")

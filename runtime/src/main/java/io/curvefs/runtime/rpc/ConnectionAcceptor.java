@@ -1,7 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.auth.TlsContext;
 import java.net.InetAddress;
 import java.util.concurrent.CompletableFuture;
@@ -21,7 +21,7 @@ public interface ConnectionAcceptor {
   /** Handles the requests of one connection, which are delivered sequentially. */
   interface ConnectionHandler extends RpcHandler {
     /** Authorizes a request before its body is parsed. */
-    void authorize(RpcMethod method) throws StatusException;
+    void authorize(RpcMethod method) throws ErrorCodeException;
   }
 
   /** Returns an acceptor that admits all clients, without TLS. */

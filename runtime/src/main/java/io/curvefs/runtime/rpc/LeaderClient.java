@@ -2,8 +2,8 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
-import io.curvefs.id.GroupId;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ServerInfo;
@@ -33,9 +33,9 @@ public final class LeaderClient {
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
 
   private final RpcClient rpc;
-  private final Function<GroupId, List<HostPort>> members;
+  private final Function<RaftGroupId, List<HostPort>> members;
   private final ScheduledExecutorService timer;
-  private final Map<GroupId, HostPort> leaders = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, HostPort> leaders = new ConcurrentHashMap<>();
 
   /**
    * Creates a client.
@@ -45,7 +45,9 @@ public final class LeaderClient {
    * @param timer schedules retries; runs only short tasks
    */
   public LeaderClient(
-      RpcClient rpc, Function<GroupId, List<HostPort>> members, ScheduledExecutorService timer) {
+      RpcClient rpc,
+      Function<RaftGroupId, List<HostPort>> members,
+      ScheduledExecutorService timer) {
     this.rpc = rpc;
     this.members = members;
     this.timer = timer;
@@ -54,11 +56,15 @@ public final class LeaderClient {
   /**
    * Sends a request and retries until the leader responds.
    *
-   * @return the reply; fails with a {@link StatusException} that carries the leader's error, or
+   * @return the reply; fails with a {@link ErrorCodeException} that carries the leader's error, or
    *     UNREACHABLE or TIMED_OUT if no leader responded in time
    */
   public <T extends MessageLite> CompletableFuture<T> call(
-      GroupId group, RpcMethod method, MessageLite request, Class<T> replyType, Deadline deadline) {
+      RaftGroupId group,
+      RpcMethod method,
+      MessageLite request,
+      Class<T> replyType,
+      Deadline deadline) {
     return call(group, method, request, replyType, deadline, ATTEMPT_TIMEOUT);
   }
 
@@ -68,7 +74,7 @@ public final class LeaderClient {
    * @param attemptTimeout the time after which a server is considered unresponsive
    */
   public <T extends MessageLite> CompletableFuture<T> call(
-      GroupId group,
+      RaftGroupId group,
       RpcMethod method,
       MessageLite request,
       Class<T> replyType,
@@ -84,7 +90,7 @@ public final class LeaderClient {
   public CompletableFuture<CoordinateReply> coordinate(
       CoordinateRequest.Builder request, Duration timeout) {
     return call(
-        GroupId.COORDINATOR,
+        RaftGroupId.COORDINATOR,
         RpcMethod.COORDINATE,
         request.build(),
         CoordinateReply.class,
@@ -92,7 +98,7 @@ public final class LeaderClient {
   }
 
   private final class RetryingCall<T extends MessageLite> {
-    private final GroupId group;
+    private final RaftGroupId group;
     private final RpcMethod method;
     private final MessageLite request;
     private final Class<T> replyType;
@@ -102,7 +108,7 @@ public final class LeaderClient {
     private int attempts;
 
     RetryingCall(
-        GroupId group,
+        RaftGroupId group,
         RpcMethod method,
         MessageLite request,
         Class<T> replyType,
@@ -123,7 +129,7 @@ public final class LeaderClient {
       HostPort leader = leaders.get(group);
       if (leader == null && known.isEmpty()) {
         retryAfterBackoff(
-            new StatusException(
+            new ErrorCodeException(
                 ErrorCode.UNREACHABLE, "no server of group " + group + " is known"));
         return;
       }
@@ -153,12 +159,12 @@ public final class LeaderClient {
           }
         }
         retryAfterBackoff(
-            new StatusException(
+            new ErrorCodeException(
                 ErrorCode.UNREACHABLE,
                 "group "
                     + group
                     + " has no leader: 'curvefs cluster' shows which metaservers are down"));
-      } else if (failure instanceof StatusException refused) {
+      } else if (failure instanceof ErrorCodeException refused) {
         switch (refused.errorCode()) {
           case UNREACHABLE, TIMED_OUT -> {
             leaders.remove(group, target);
@@ -172,7 +178,7 @@ public final class LeaderClient {
       }
     }
 
-    private void retryAfterBackoff(StatusException last) {
+    private void retryAfterBackoff(ErrorCodeException last) {
       attempts++;
       long pause = BACKOFF_MILLIS.delay(attempts);
       if (deadline.left().toMillis() <= pause) {
@@ -187,7 +193,7 @@ public final class LeaderClient {
    * Returns a group's cached leader: a server that has responded or was named in a redirect, and
    * has not failed since.
    */
-  public Optional<HostPort> cachedLeader(GroupId group) {
+  public Optional<HostPort> cachedLeader(RaftGroupId group) {
     return Optional.ofNullable(leaders.get(group));
   }
 

@@ -58,7 +58,7 @@ public final class RpcClient implements AutoCloseable {
    * @param replyType the method's reply type; a mismatch fails at the first call
    * @param timeout the maximum time to wait
    * @return the reply; fails with {@link NotLeaderException} or with a {@link
-   *     io.curvefs.error.StatusException}: TIMED_OUT if the request may have been executed,
+   *     io.curvefs.error.ErrorCodeException}: TIMED_OUT if the request may have been executed,
    *     UNREACHABLE if it was not sent, or the server's error
    */
   public <T extends MessageLite> CompletableFuture<T> call(

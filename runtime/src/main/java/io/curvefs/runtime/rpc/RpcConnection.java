@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.RefusalMessage;
@@ -83,7 +83,7 @@ final class RpcConnection {
     long millis = timeout.toMillis();
     if (millis <= 0) {
       reply.completeExceptionally(
-          new StatusException(
+          new ErrorCodeException(
               ErrorCode.UNREACHABLE, "timed out before the request could be sent to " + address));
       return reply;
     }
@@ -117,7 +117,7 @@ final class RpcConnection {
           } else {
             Throwable cause = RpcErrors.unwrap(failure);
             reply.completeExceptionally(
-                cause instanceof StatusException ? cause : unreachable(cause));
+                cause instanceof ErrorCodeException ? cause : unreachable(cause));
           }
         });
     return reply;
@@ -168,7 +168,7 @@ final class RpcConnection {
             named -> {
               try {
                 credentials.load();
-              } catch (StatusException e) {
+              } catch (ErrorCodeException e) {
                 return CompletableFuture.failedFuture(e);
               }
               return connect(before != null ? before : named.resolve());
@@ -324,9 +324,9 @@ final class RpcConnection {
     }
   }
 
-  private StatusException unreachable(@Nullable Throwable cause) {
+  private ErrorCodeException unreachable(@Nullable Throwable cause) {
     String why = cause == null ? "" : " (" + cause.getMessage() + ")";
-    return new StatusException(
+    return new ErrorCodeException(
         ErrorCode.UNREACHABLE,
         "cannot connect to a metaserver at " + address + why + ": is it running?");
   }
@@ -444,7 +444,7 @@ final class RpcConnection {
     private void fail(Long id, String why) {
       PendingRequest pending = waiting.remove(id);
       if (pending != null) {
-        pending.reply.completeExceptionally(new StatusException(ErrorCode.TIMED_OUT, why));
+        pending.reply.completeExceptionally(new ErrorCodeException(ErrorCode.TIMED_OUT, why));
       }
     }
   }

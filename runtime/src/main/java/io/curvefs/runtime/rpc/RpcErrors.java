@@ -1,7 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.RefusalMessage;
 import java.io.Serial;
 import java.util.concurrent.CompletableFuture;
@@ -27,7 +27,7 @@ public final class RpcErrors {
       notLeader.leader().ifPresent(message::setLeader);
       return message.build();
     }
-    if (cause instanceof StatusException refused) {
+    if (cause instanceof ErrorCodeException refused) {
       return message(refused.errorCode(), String.valueOf(refused.getMessage()));
     }
     if (cause instanceof RejectedExecutionException) {
@@ -45,7 +45,7 @@ public final class RpcErrors {
     if (refusal == ErrorCode.NOT_LEADER) {
       return new NotLeaderException(message.hasLeader() ? message.getLeader() : null);
     }
-    return new StatusException(refusal, message.getDetail());
+    return new ErrorCodeException(refusal, message.getDetail());
   }
 
   /**
@@ -59,7 +59,7 @@ public final class RpcErrors {
 
   /** Returns a future that has failed with the given error code. */
   public static <T> CompletableFuture<T> failedWith(ErrorCode refusal, String detail) {
-    return CompletableFuture.failedFuture(new StatusException(refusal, detail));
+    return CompletableFuture.failedFuture(new ErrorCodeException(refusal, detail));
   }
 
   private static final class StacklessCompletionException extends CompletionException {
@@ -78,7 +78,7 @@ public final class RpcErrors {
 
   /** Whether a future's failure has the given error code. */
   public static boolean hasCode(Throwable failure, ErrorCode refusal) {
-    return unwrap(failure) instanceof StatusException refused && refused.errorCode() == refusal;
+    return unwrap(failure) instanceof ErrorCodeException refused && refused.errorCode() == refusal;
   }
 
   /** Whether a future's failure is due to a missing or invalid token. */

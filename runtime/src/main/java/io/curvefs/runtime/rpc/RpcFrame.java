@@ -5,7 +5,7 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
@@ -70,7 +70,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
   /** Authorizes a method before the frame's body is parsed. */
   @FunctionalInterface
   interface MethodAuthorizer {
-    void authorize(RpcMethod method) throws StatusException;
+    void authorize(RpcMethod method) throws ErrorCodeException;
   }
 
   /**
@@ -86,7 +86,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
     int timeoutMillis = in.readInt();
     try {
       authorizer.authorize(method);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       return new RpcFrame(id, Kind.REFUSAL, method, 0, RpcErrors.toMessage(e));
     }
     Parser<? extends MessageLite> parser =

@@ -1,7 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
@@ -131,7 +131,7 @@ public final class RpcServer implements AutoCloseable {
         return;
       }
       Throwable cause = RpcErrors.unwrap(failure);
-      if (!(cause instanceof StatusException) && !(cause instanceof NotLeaderException)) {
+      if (!(cause instanceof ErrorCodeException) && !(cause instanceof NotLeaderException)) {
         log.error("{} failed", request.method(), cause);
       }
       context.writeAndFlush(

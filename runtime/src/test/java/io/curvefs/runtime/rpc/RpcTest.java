@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ReadReply;
@@ -72,7 +72,7 @@ class RpcTest {
       call.join();
       throw new AssertionError("was answered");
     } catch (CompletionException e) {
-      return ((StatusException) e.getCause()).errorCode();
+      return ((ErrorCodeException) e.getCause()).errorCode();
     }
   }
 
@@ -123,10 +123,10 @@ class RpcTest {
 
   @Test
   void a_refusal_arrives_with_its_reason_and_detail() {
-    handler.set(failing(new StatusException(ErrorCode.ENOTEMPTY, "not empty: x")));
+    handler.set(failing(new ErrorCodeException(ErrorCode.ENOTEMPTY, "not empty: x")));
 
     assertThatThrownBy(() -> hello(LONG).join())
-        .hasCauseInstanceOf(StatusException.class)
+        .hasCauseInstanceOf(ErrorCodeException.class)
         .hasMessageContaining("not empty: x");
   }
 

@@ -2,7 +2,7 @@ package io.curvefs.runtime.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import java.time.Instant;
@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 class WallClockTest {
   @Test
   void a_slice_of_a_leader_is_another_one_when_its_log_begins_again() {
-    GroupId group = new GroupId(3);
+    RaftGroupId group = new RaftGroupId(3);
     SliceId before = SliceId.of(group, 70, 1_000);
     assertThat(SliceId.of(group, 70, 1_001)).isNotEqualTo(before);
     assertThat(SliceId.of(group, 71, 1_000)).isNotEqualTo(before);

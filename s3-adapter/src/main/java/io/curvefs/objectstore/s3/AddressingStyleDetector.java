@@ -13,7 +13,8 @@ import java.time.Duration;
  */
 public final class AddressingStyleDetector {
   /** Short, because a user is waiting at the terminal and a wrong port may never respond. */
-  private static final S3Limits LIMITS = S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(5));
+  private static final S3ConnectionLimits LIMITS =
+      S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(5));
 
   private AddressingStyleDetector() {}
 

@@ -40,7 +40,7 @@ final class HttpConnectionPool {
 
   private final BucketUrl to;
   private final @Nullable HttpProxy proxy;
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
 
   /** Most recently used first. */
   private final Deque<IdleConnection> idle = new ConcurrentLinkedDeque<>();
@@ -50,7 +50,7 @@ final class HttpConnectionPool {
       new EndpointAddressSelector(ThreadLocalRandom.current().nextInt(1 << 16), System::nanoTime);
   private volatile boolean closed;
 
-  HttpConnectionPool(BucketUrl to, @Nullable HttpProxy proxy, S3Limits limits) {
+  HttpConnectionPool(BucketUrl to, @Nullable HttpProxy proxy, S3ConnectionLimits limits) {
     this.to = to;
     this.proxy = proxy;
     this.limits = limits;

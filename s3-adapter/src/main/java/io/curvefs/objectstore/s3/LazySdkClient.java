@@ -25,7 +25,7 @@ import software.amazon.awssdk.services.s3.S3Utilities;
 final class LazySdkClient {
   private final S3Location location;
   private final @Nullable HttpProxy proxy;
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
   private final AwsCredentialsProvider credentials;
   private final ObjectStoreMetrics metrics;
 
@@ -38,7 +38,7 @@ final class LazySdkClient {
   LazySdkClient(
       S3Location location,
       @Nullable HttpProxy proxy,
-      S3Limits limits,
+      S3ConnectionLimits limits,
       AwsCredentialsProvider credentials,
       ObjectStoreMetrics metrics) {
     this.location = location;

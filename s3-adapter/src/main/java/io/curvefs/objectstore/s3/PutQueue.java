@@ -3,7 +3,7 @@ package io.curvefs.objectstore.s3;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
-import io.curvefs.runtime.flow.ConcurrencyLimit;
+import io.curvefs.runtime.flow.AdaptiveConcurrencyLimit;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -73,7 +73,7 @@ final class PutQueue {
 
   /** Puts of one size class; guarded by the queue. */
   private static final class SizeClassLane {
-    final ConcurrencyLimit blocks;
+    final AdaptiveConcurrencyLimit blocks;
     final Deque<QueuedPut> waiting = new ArrayDeque<>();
 
     /** The puts in flight, with the time at which each was sent. */
@@ -83,7 +83,7 @@ final class PutQueue {
     long chargedBytes;
 
     SizeClassLane(long blocksMax) {
-      blocks = new ConcurrencyLimit((int) Math.max(1, blocksMax));
+      blocks = new AdaptiveConcurrencyLimit((int) Math.max(1, blocksMax));
     }
 
     long windowBytes() {

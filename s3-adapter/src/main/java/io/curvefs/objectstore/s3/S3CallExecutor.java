@@ -23,7 +23,7 @@ import software.amazon.awssdk.core.exception.SdkException;
 final class S3CallExecutor {
 
   private final S3FailureClassifier failures;
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
   private final S3OutageMonitor watch;
   private final PutQueue queue;
@@ -45,7 +45,7 @@ final class S3CallExecutor {
    */
   S3CallExecutor(
       S3FailureClassifier failures,
-      S3Limits limits,
+      S3ConnectionLimits limits,
       ObjectStoreMetrics metrics,
       S3OutageMonitor watch,
       ExecutorService threads,

@@ -49,7 +49,7 @@ final class S3ClientProvider {
   private static final Logger log = LoggerFactory.getLogger(S3ClientProvider.class);
 
   private final Supplier<S3Location> locationSupplier;
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
   private final CurrentCredentialsProvider credentials = new CurrentCredentialsProvider();
 
@@ -67,7 +67,9 @@ final class S3ClientProvider {
    * @param locationSupplier supplies the bucket's location; queried before each request
    */
   S3ClientProvider(
-      Supplier<S3Location> locationSupplier, S3Limits limits, ObjectStoreMetrics metrics) {
+      Supplier<S3Location> locationSupplier,
+      S3ConnectionLimits limits,
+      ObjectStoreMetrics metrics) {
     this.locationSupplier = locationSupplier;
     this.limits = limits;
     this.metrics = metrics;

@@ -47,9 +47,9 @@ final class S3FailureClassifier {
           "InvalidPathAccess");
 
   private final S3ClientProvider clients;
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
 
-  S3FailureClassifier(S3ClientProvider clients, S3Limits limits) {
+  S3FailureClassifier(S3ClientProvider clients, S3ConnectionLimits limits) {
     this.clients = clients;
     this.limits = limits;
   }

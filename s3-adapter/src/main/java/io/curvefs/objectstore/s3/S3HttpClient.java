@@ -46,7 +46,7 @@ final class S3HttpClient {
   private final SigV4Signer signer;
   private final ObjectStoreMetrics metrics;
   private final Semaphore reads;
-  private final StragglerDetector stragglers = new StragglerDetector(System::nanoTime);
+  private final SlowGetAborter stragglers = new SlowGetAborter(System::nanoTime);
 
   /** Whether the last PUT succeeded; if so, the next one does not wait for 100 Continue. */
   private volatile boolean acceptsPuts;
@@ -138,7 +138,7 @@ final class S3HttpClient {
   }
 
   /** Reads an object or a part of it. A straggler is re-issued once, on a new connection. */
-  void get(String key, BodyReader reader, Duration timeLeft) throws IOException {
+  void get(String key, S3GetBodyReader reader, Duration timeLeft) throws IOException {
     long deadline = System.nanoTime() + timeLeft.toNanos();
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
@@ -151,7 +151,7 @@ final class S3HttpClient {
     }
     try {
       sendGet(key, reader, false, timeLeft);
-    } catch (StragglerDetector.AbortedException e) {
+    } catch (SlowGetAborter.AbortedException e) {
       metrics.countReissuedGet();
       sendGet(key, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
     } finally {
@@ -159,7 +159,7 @@ final class S3HttpClient {
     }
   }
 
-  private void sendGet(String key, BodyReader reader, boolean reissued, Duration timeLeft)
+  private void sendGet(String key, S3GetBodyReader reader, boolean reissued, Duration timeLeft)
       throws IOException {
     Request request =
         new Request(
@@ -228,13 +228,13 @@ final class S3HttpClient {
     HttpConnection connection =
         request.reissued ? connections.acquireNew(timeLeft) : connections.acquire(timeLeft);
     BlockingTcpConnection wire = connection.wire();
-    StragglerDetector.InFlightGet get =
+    SlowGetAborter.InFlightGet get =
         request.verb != Verb.GET
             ? null
             : stragglers.began(
                 request.readBytes,
                 !request.reissued,
-                () -> wire.abort(new StragglerDetector.AbortedException()));
+                () -> wire.abort(new SlowGetAborter.AbortedException()));
     boolean success = false;
     boolean reusable = false;
     try {
@@ -257,7 +257,7 @@ final class S3HttpClient {
       throw error;
     } catch (IOException e) {
       IOException cause = wire.cause(e);
-      if (!(cause instanceof StragglerDetector.AbortedException)) {
+      if (!(cause instanceof SlowGetAborter.AbortedException)) {
         connections.failed(wire);
       }
       throw cause;

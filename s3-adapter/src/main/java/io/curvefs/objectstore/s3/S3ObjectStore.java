@@ -47,7 +47,7 @@ public final class S3ObjectStore implements ObjectStore {
   private static final int CHECK_MILLIS_MAX = 200;
 
   private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
-  private final S3Limits limits;
+  private final S3ConnectionLimits limits;
   private final ExecutorService threads = Executors.newCachedThreadPool(task -> named(task, "s3"));
   private final ScheduledExecutorService timer =
       Executors.newSingleThreadScheduledExecutor(task -> named(task, "s3-timer"));
@@ -55,7 +55,7 @@ public final class S3ObjectStore implements ObjectStore {
   private final S3CallExecutor calls;
   private final BatchDeleter batchDelete;
 
-  private S3ObjectStore(Supplier<S3Location> locationSupplier, S3Limits limits) {
+  private S3ObjectStore(Supplier<S3Location> locationSupplier, S3ConnectionLimits limits) {
     this.limits = limits;
     this.clients = new S3ClientProvider(locationSupplier, limits, metrics);
     S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
@@ -81,7 +81,7 @@ public final class S3ObjectStore implements ObjectStore {
    * Opens a bucket without any network access; use {@link io.curvefs.objectstore.BucketProbe} to
    * verify it.
    */
-  public static S3ObjectStore open(S3Location location, S3Limits limits) {
+  public static S3ObjectStore open(S3Location location, S3ConnectionLimits limits) {
     return open(() -> location, limits);
   }
 
@@ -91,7 +91,8 @@ public final class S3ObjectStore implements ObjectStore {
    *
    * @param locationSupplier supplies the location; queried several times per request
    */
-  public static S3ObjectStore open(Supplier<S3Location> locationSupplier, S3Limits limits) {
+  public static S3ObjectStore open(
+      Supplier<S3Location> locationSupplier, S3ConnectionLimits limits) {
     return new S3ObjectStore(locationSupplier, limits);
   }
 
@@ -146,7 +147,7 @@ public final class S3ObjectStore implements ObjectStore {
     if (length < 1 || room != length) {
       throw new IllegalArgumentException("buffers of " + room + " bytes for a range of " + length);
     }
-    BodyReader reader = new BodyReader(objectLength, offset, length, into, metrics);
+    S3GetBodyReader reader = new S3GetBodyReader(objectLength, offset, length, into, metrics);
     calls.read(
         "reading '" + key + "'",
         timeLeft -> {

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.S3Limits;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import java.io.IOException;
 import java.net.URI;
@@ -27,7 +27,7 @@ class EmbeddedS3ServerTest {
   @TempDir private Path directory;
 
   private static S3ObjectStore open(EmbeddedS3Server server, String bucket) {
-    return S3ObjectStore.open(server.location(bucket), S3Limits.DEFAULTS);
+    return S3ObjectStore.open(server.location(bucket), S3ConnectionLimits.DEFAULTS);
   }
 
   @Test
@@ -77,7 +77,7 @@ class EmbeddedS3ServerTest {
         S3ObjectStore store =
             S3ObjectStore.open(
                 () -> new S3Location("bucket", server.endpoint(), "us-east-1", now.get()),
-                S3Limits.DEFAULTS)) {
+                S3ConnectionLimits.DEFAULTS)) {
       assertThat(store.list("", null, 1).objects()).isEmpty();
       now.set(S3Credentials.of("key", "wrong"));
       assertThatThrownBy(() -> store.list("", null, 1)).hasMessageContaining("denied");
@@ -91,7 +91,7 @@ class EmbeddedS3ServerTest {
     EmbeddedS3Server old = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
     AtomicReference<S3Location> now = new AtomicReference<>(old.location("bucket"));
     try (EmbeddedS3Server next = EmbeddedS3Server.start(EmbeddedS3Options.in(elsewhere, "other"));
-        S3ObjectStore store = S3ObjectStore.open(now::get, S3Limits.DEFAULTS);
+        S3ObjectStore store = S3ObjectStore.open(now::get, S3ConnectionLimits.DEFAULTS);
         S3ObjectStore there = open(next, "other")) {
       store.putAndWait("a", List.of(ByteBuffer.allocate(1)));
       old.close();

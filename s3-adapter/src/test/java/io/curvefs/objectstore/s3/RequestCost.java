@@ -83,7 +83,7 @@ public final class RequestCost {
   }
 
   private static void measure(S3Location location, String[] args) throws Exception {
-    try (S3ObjectStore store = S3ObjectStore.open(location, S3Limits.DEFAULTS)) {
+    try (S3ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS)) {
       RequestCost cost =
           new RequestCost(
               store,

@@ -53,7 +53,7 @@ class S3AnswersTest {
     store =
         S3ObjectStore.open(
             new S3Location("bucket", endpoint(), "us-east-1", keys()),
-            S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(1)));
+            S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(1)));
   }
 
   private String endpoint() {
@@ -211,7 +211,7 @@ class S3AnswersTest {
     try (S3ObjectStore late =
         S3ObjectStore.open(
             new S3Location("bucket", endpoint(), "us-east-1", S3Credentials.defaultChain()),
-            S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(20)))) {
+            S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(20)))) {
       assertThat(late.list("", null, 1).objects()).isEmpty();
     } finally {
       settings.keySet().forEach(System::clearProperty);

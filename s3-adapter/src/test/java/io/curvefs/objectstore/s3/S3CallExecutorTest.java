@@ -36,15 +36,16 @@ class S3CallExecutorTest {
   @Test
   void a_host_without_a_free_thread_delays_puts_and_does_not_end_them() throws Exception {
     ObjectStoreMetrics metrics = new ObjectStoreMetrics();
-    S3ClientProvider clients = new S3ClientProvider(() -> NOWHERE, S3Limits.DEFAULTS, metrics);
+    S3ClientProvider clients =
+        new S3ClientProvider(() -> NOWHERE, S3ConnectionLimits.DEFAULTS, metrics);
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
     FullHost threads = new FullHost();
     S3OutageMonitor watch =
         new S3OutageMonitor(
             metrics, System::nanoTime, () -> CompletableFuture.completedFuture(null));
-    S3FailureClassifier failures = new S3FailureClassifier(clients, S3Limits.DEFAULTS);
+    S3FailureClassifier failures = new S3FailureClassifier(clients, S3ConnectionLimits.DEFAULTS);
     S3CallExecutor calls =
-        new S3CallExecutor(failures, S3Limits.DEFAULTS, metrics, watch, threads, timer);
+        new S3CallExecutor(failures, S3ConnectionLimits.DEFAULTS, metrics, watch, threads, timer);
     try {
       CompletableFuture<Void> first = calls.start("writing a", 1, timeLeft -> null);
       CompletableFuture<Void> second = calls.start("writing b", 1, timeLeft -> null);

@@ -47,7 +47,10 @@ class S3FaultsTest {
   private static final Duration SHORT_STALL = Duration.ofMillis(300);
   private static final Duration BOUND = Duration.ofMillis(1200);
 
-  /** Of a busy machine; a call without a bound of its own ends after {@link S3Limits#DEFAULTS}. */
+  /**
+   * Of a busy machine; a call without a bound of its own ends after {@link
+   * S3ConnectionLimits#DEFAULTS}.
+   */
   private static final Duration SLACK = Duration.ofSeconds(30);
 
   private final byte[] content = new byte[BLOCK];
@@ -394,10 +397,10 @@ class S3FaultsTest {
     assertThat(interrupted).isTrue();
   }
 
-  private static S3Limits limits(Duration stall, Duration bound) {
-    S3Limits usual = S3Limits.DEFAULTS;
+  private static S3ConnectionLimits limits(Duration stall, Duration bound) {
+    S3ConnectionLimits usual = S3ConnectionLimits.DEFAULTS;
     Duration connect = Collections.min(List.of(usual.connectTimeout(), stall));
-    return new S3Limits(
+    return new S3ConnectionLimits(
         usual.concurrentPutsMax(), usual.concurrentReadsMax(), connect, stall, bound);
   }
 }

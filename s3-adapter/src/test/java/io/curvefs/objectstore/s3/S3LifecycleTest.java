@@ -36,7 +36,8 @@ class S3LifecycleTest {
     int before = threads().size();
     try (EmbeddedS3Server server =
             EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
-        S3ObjectStore store = S3ObjectStore.open(server.location("bucket"), S3Limits.DEFAULTS)) {
+        S3ObjectStore store =
+            S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS)) {
       BucketProbe.check(store, "");
       assertThat(threads()).hasSizeGreaterThan(before);
     }
@@ -62,7 +63,7 @@ class S3LifecycleTest {
     try (ServerSocket endpoint = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       String url = "http://127.0.0.1:" + endpoint.getLocalPort();
       S3Location location = new S3Location("bucket", url, "us-east-1", S3Credentials.of("a", "b"));
-      S3ObjectStore.open(location, S3Limits.DEFAULTS).close();
+      S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS).close();
       endpoint.setSoTimeout(1);
       assertThatThrownBy(endpoint::accept).isInstanceOf(SocketTimeoutException.class);
     }
@@ -82,7 +83,8 @@ class S3LifecycleTest {
         EmbeddedS3Options.in(directory, "bucket").withSimulatedLink(Duration.ofSeconds(1), 0);
     try (EmbeddedS3Server server = EmbeddedS3Server.start(slow)) {
       for (int pauseMillis : new int[] {0, 0, 0, 20, 200}) {
-        S3ObjectStore store = S3ObjectStore.open(server.location("bucket"), S3Limits.DEFAULTS);
+        S3ObjectStore store =
+            S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS);
         CompletableFuture<Void> put = store.put("k", List.of(ByteBuffer.allocateDirect(100)));
         CompletableFuture<Throwable> listing = new CompletableFuture<>();
         Thread lister =

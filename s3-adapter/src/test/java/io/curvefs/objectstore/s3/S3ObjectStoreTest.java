@@ -46,6 +46,6 @@ class S3ObjectStoreTest extends ObjectStoreContract {
 
   @Override
   protected ObjectStore open() {
-    return S3ObjectStore.open(server.location("bucket"), S3Limits.DEFAULTS);
+    return S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS);
   }
 }

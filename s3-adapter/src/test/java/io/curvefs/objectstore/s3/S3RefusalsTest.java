@@ -34,7 +34,8 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class S3RefusalsTest {
 
-  private static final S3Limits HURRIED = S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(3));
+  private static final S3ConnectionLimits HURRIED =
+      S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(3));
   private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "topsecret");
 
   private EmbeddedS3Server server;
@@ -42,7 +43,8 @@ class S3RefusalsTest {
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
     server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
-    try (S3ObjectStore store = S3ObjectStore.open(server.location("bucket"), S3Limits.DEFAULTS)) {
+    try (S3ObjectStore store =
+        S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS)) {
       BucketProbe.check(store, ""); // the first call of a JVM loads a thousand classes
     }
   }

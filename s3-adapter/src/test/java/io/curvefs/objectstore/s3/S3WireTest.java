@@ -60,7 +60,8 @@ class S3WireTest {
   }
 
   private static S3ObjectStore open(S3Location location) {
-    return S3ObjectStore.open(location, S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(20)));
+    return S3ObjectStore.open(
+        location, S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(20)));
   }
 
   private String endpoint() {
@@ -234,7 +235,7 @@ class S3WireTest {
             head.contains("/hangs") && connections.get() == 1
                 ? in.read() >= 0
                 : say(client, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx");
-    for (int i = 0; i < StragglerDetector.GETS_PER_ABORT; i++) {
+    for (int i = 0; i < SlowGetAborter.GETS_PER_ABORT; i++) {
       store.get("k", 1, 0, 1, body(1));
     }
     ByteBuffer into = ByteBuffer.allocate(1);
@@ -358,7 +359,8 @@ class S3WireTest {
     S3Location location =
         new S3Location("bucket", endpoint(), "us-east-1", S3Credentials.of("a", "b"));
     try (S3ObjectStore hurried =
-        S3ObjectStore.open(location, S3Limits.DEFAULTS.withTotalTimeout(Duration.ofMillis(500)))) {
+        S3ObjectStore.open(
+            location, S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofMillis(500)))) {
       List<ByteBuffer> large = new ArrayList<>();
       for (int i = 0; i < 4; i++) {
         large.addAll(body(BLOCK_BYTES));

@@ -141,7 +141,7 @@ class SecureS3Test {
   private S3ObjectStore open(String host) {
     return S3ObjectStore.open(
         new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS),
-        S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)));
+        S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)));
   }
 
   @Test

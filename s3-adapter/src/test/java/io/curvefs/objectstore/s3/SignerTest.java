@@ -107,7 +107,7 @@ class SignerTest {
         new LazySdkClient(
             location,
             null,
-            S3Limits.DEFAULTS,
+            S3ConnectionLimits.DEFAULTS,
             StaticCredentialsProvider.create(AwsBasicCredentials.create("a", "b")),
             new ObjectStoreMetrics());
     BucketUrl theirs = BucketUrl.fromObjectUrl(sdk.urlOfObject());

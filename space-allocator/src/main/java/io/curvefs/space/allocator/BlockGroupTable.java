@@ -16,7 +16,7 @@ final class BlockGroupTable {
   /** The position that means "not found". */
   static final int NONE = MaxSegmentTree.NONE;
 
-  private final List<BlockGroupState> groups = new ArrayList<>();
+  private final List<BlockGroupAllocationMap> groups = new ArrayList<>();
 
   /** The addresses of the groups' first blocks, ascending, followed by spare capacity. */
   private long[] addresses = new long[16];
@@ -36,7 +36,7 @@ final class BlockGroupTable {
     return groups.size();
   }
 
-  BlockGroupState at(int index) {
+  BlockGroupAllocationMap at(int index) {
     return groups.get(index);
   }
 
@@ -65,7 +65,7 @@ final class BlockGroupTable {
     if (found >= 0) {
       throw new IllegalArgumentException("block group " + id + " is here already");
     }
-    BlockGroupState group = new BlockGroupState(id, used);
+    BlockGroupAllocationMap group = new BlockGroupAllocationMap(id, used);
     int index = -found - 1;
     if (size() == addresses.length) {
       addresses = Arrays.copyOf(addresses, 2 * size());
@@ -85,7 +85,7 @@ final class BlockGroupTable {
   }
 
   void setClosed(int index, boolean closed) {
-    BlockGroupState group = at(index);
+    BlockGroupAllocationMap group = at(index);
     countFree(index, -group.free());
     group.setClosed(closed);
     countFree(index, group.free());
@@ -133,7 +133,7 @@ final class BlockGroupTable {
   private int find(int blocks, boolean first) {
     while (true) {
       int index = first ? runs().first(blocks) : runs().last(blocks);
-      if (index == NONE || at(index).find(blocks) != BlockGroupState.NONE) {
+      if (index == NONE || at(index).find(blocks) != BlockGroupAllocationMap.NONE) {
         return index;
       }
       updateRunIndex(index); // the failed search has lowered the bound
@@ -160,7 +160,7 @@ final class BlockGroupTable {
   /** Checks all counters and bounds against the bitmaps; for tests. */
   void verify() {
     long free = 0;
-    for (BlockGroupState group : groups) {
+    for (BlockGroupAllocationMap group : groups) {
       group.verify();
       free += group.isClosed() ? 0 : group.free();
     }

@@ -73,7 +73,7 @@ public final class SpaceAllocator {
     return groups;
   }
 
-  private BlockGroupState group(BlockGroupId id) {
+  private BlockGroupAllocationMap group(BlockGroupId id) {
     BlockGroupTable groups = tableOf(id);
     return groups.at(groups.indexOf(id));
   }
@@ -140,13 +140,14 @@ public final class SpaceAllocator {
   /**
    * Allocates blocks. If the open groups of the requested volumes have too few free blocks,
    * allocates nothing. Otherwise the ranges total exactly the requested size, or less if {@link
-   * SpaceRequest#rangesMax} is reached. In that case the free space directly after the file is one
-   * of the ranges, unless only one is allowed, and the others are the longest free runs.
+   * BlockAllocationRequest#rangesMax} is reached. In that case the free space directly after the
+   * file is one of the ranges, unless only one is allowed, and the others are the longest free
+   * runs.
    *
    * @return the ranges in the order in which the file should use them, each within one group and
    *     none directly following another in the same group; empty if there is not enough space
    */
-  public List<BlockRange> allocate(SpaceRequest request) {
+  public List<BlockRange> allocate(BlockAllocationRequest request) {
     int left = request.blocks();
     if (left > free(request.volumes())) {
       return List.of();
@@ -164,7 +165,7 @@ public final class SpaceAllocator {
    * Allocates the free space directly after the file, and the remainder if it fits in the same
    * group.
    */
-  private int allocateNearFile(SpaceRequest request, List<BlockRange> ranges) {
+  private int allocateNearFile(BlockAllocationRequest request, List<BlockRange> ranges) {
     BlockRange previousRange = request.previousRange();
     if (previousRange == null) {
       return 0;
@@ -178,7 +179,7 @@ public final class SpaceAllocator {
     if (place == BlockGroupTable.NONE || groups.at(place).isClosed()) {
       return 0;
     }
-    BlockGroupState group = groups.at(place);
+    BlockGroupAllocationMap group = groups.at(place);
     int blocks = request.blocks();
     int next = Math.min(last.firstInGroup() + 1, group.blocks());
     int here = group.freeFrom(next, blocks);
@@ -196,12 +197,16 @@ public final class SpaceAllocator {
             ? findRoomToGrow(group, left)
             : group.findNear(next, left);
     groups.updateRunIndex(place);
-    return near == BlockGroupState.NONE ? here : here + take(groups, place, near, left, ranges);
+    return near == BlockGroupAllocationMap.NONE
+        ? here
+        : here + take(groups, place, near, left, ranges);
   }
 
-  private static int findRoomToGrow(BlockGroupState group, int blocks) {
+  private static int findRoomToGrow(BlockGroupAllocationMap group, int blocks) {
     int longest = group.longest();
-    return longest >= (long) ROOM_TO_GROW * blocks ? group.find(longest) : BlockGroupState.NONE;
+    return longest >= (long) ROOM_TO_GROW * blocks
+        ? group.find(longest)
+        : BlockGroupAllocationMap.NONE;
   }
 
   /** Allocates one range, which covers the whole remainder if any run is long enough. */
@@ -270,7 +275,7 @@ public final class SpaceAllocator {
   public boolean take(BlockRange range) {
     List<BlockRange> parts = parts(range);
     for (BlockRange part : parts) {
-      BlockGroupState group = group(part.group());
+      BlockGroupAllocationMap group = group(part.group());
       if (group.freeFrom(part.firstInGroup(), part.count()) < part.count()) {
         return false;
       }
@@ -291,7 +296,7 @@ public final class SpaceAllocator {
   public boolean release(BlockRange range) {
     List<BlockRange> parts = parts(range);
     for (BlockRange part : parts) {
-      BlockGroupState group = group(part.group());
+      BlockGroupAllocationMap group = group(part.group());
       if (!group.isInUse(part.firstInGroup(), part.count())) {
         return false;
       }
@@ -355,7 +360,7 @@ public final class SpaceAllocator {
     return all;
   }
 
-  private static BlockGroupOccupancy usage(BlockGroupState group) {
+  private static BlockGroupOccupancy usage(BlockGroupAllocationMap group) {
     return new BlockGroupOccupancy(group.id(), group.blocks(), group.free(), group.isClosed());
   }
 

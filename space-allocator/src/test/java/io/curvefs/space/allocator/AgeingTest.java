@@ -32,7 +32,7 @@ class AgeingTest {
 
   /** What is measured. */
   private record Space(
-      Function<SpaceRequest, List<BlockRange>> allocate,
+      Function<BlockAllocationRequest, List<BlockRange>> allocate,
       Consumer<BlockRange> release,
       LongSupplier free) {}
 
@@ -117,8 +117,8 @@ class AgeingTest {
         remove(files, random).extents.forEach(space.release);
       }
       boolean more = file.written + count < file.blocks;
-      SpaceRequest request =
-          new SpaceRequest(count, file.last(), more, Integer.MAX_VALUE, VolumeSet.ANY);
+      BlockAllocationRequest request =
+          new BlockAllocationRequest(count, file.last(), more, Integer.MAX_VALUE, VolumeSet.ANY);
       space.allocate.apply(request).forEach(file::add);
       written += count;
       if (file.written == file.blocks) {

@@ -30,7 +30,7 @@ final class FirstFit {
   }
 
   /** Goes on behind the file as far as that is free, as {@link SpaceAllocator} does. */
-  List<BlockRange> allocate(SpaceRequest request) {
+  List<BlockRange> allocate(BlockAllocationRequest request) {
     int left = request.blocks();
     if (left > free) {
       return List.of();

@@ -101,7 +101,7 @@ class SpaceAllocatorModelTest {
     }
     VolumeSet volumes =
         random.nextInt(4) == 0 ? VolumeSet.of(List.of(anyVolume(), anyVolume())) : VolumeSet.ANY;
-    SpaceRequest request = wanted.on(volumes).request();
+    BlockAllocationRequest request = wanted.on(volumes).request();
     long open = 0;
     for (var entry : model.entrySet()) {
       Model group = entry.getValue();

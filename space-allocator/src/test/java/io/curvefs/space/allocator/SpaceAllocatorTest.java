@@ -40,7 +40,7 @@ class SpaceAllocatorTest {
     return BlockRange.of(VOLUME, first, count);
   }
 
-  private BlockRange allocateOne(SpaceRequest request) {
+  private BlockRange allocateOne(BlockAllocationRequest request) {
     List<BlockRange> ranges = allocator.allocate(request);
     assertThat(ranges).hasSize(1);
     assertThat(ranges.get(0).count()).isEqualTo(request.blocks());

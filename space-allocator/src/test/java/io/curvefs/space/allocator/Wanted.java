@@ -4,7 +4,7 @@ import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import org.jspecify.annotations.Nullable;
 
-/** A {@link SpaceRequest} that is put together step by step. */
+/** A {@link BlockAllocationRequest} that is put together step by step. */
 record Wanted(
     int blocks, @Nullable BlockRange behind, boolean growing, int rangesMax, VolumeSet volumes) {
   /** All that a new file needs, in as many ranges as it takes. */
@@ -32,7 +32,7 @@ record Wanted(
     return new Wanted(blocks, behind, growing, rangesMax, some);
   }
 
-  SpaceRequest request() {
-    return new SpaceRequest(blocks, behind, growing, rangesMax, volumes);
+  BlockAllocationRequest request() {
+    return new BlockAllocationRequest(blocks, behind, growing, rangesMax, volumes);
   }
 }

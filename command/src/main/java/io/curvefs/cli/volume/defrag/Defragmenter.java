@@ -9,7 +9,7 @@ import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -85,7 +85,7 @@ public final class Defragmenter {
       NamespaceClient.PageWithAttributes page;
       try {
         page = namespace.listWithAttributes(directory.id, cursor.after());
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {
           failed(directory.path.isEmpty() ? SLASH : directory.path, e);
         }
@@ -121,17 +121,17 @@ public final class Defragmenter {
     }
 
     /** Processes a file, and returns its layout afterwards. */
-    FileLayout process(ByteString path, InodeId inode, FileLayout layout)
+    FileFragmentation process(ByteString path, InodeId inode, FileFragmentation layout)
         throws IOException, InterruptedException {
       return layout;
     }
 
     private void flush() throws IOException, InterruptedException {
       namespace.invalidateAll(); // each file is visited once, so caching does not help
-      Map<InodeId, FileLayout> layouts;
+      Map<InodeId, FileFragmentation> layouts;
       try {
-        layouts = FileLayout.of(namespace, waiting.keySet());
-      } catch (StatusException e) {
+        layouts = FileFragmentation.of(namespace, waiting.keySet());
+      } catch (ErrorCodeException e) {
         for (ByteString path : waiting.values()) {
           failed(path, e);
         }
@@ -139,7 +139,7 @@ public final class Defragmenter {
         return;
       }
       for (Map.Entry<InodeId, ByteString> file : waiting.entrySet()) {
-        FileLayout layout = layouts.get(file.getKey());
+        FileFragmentation layout = layouts.get(file.getKey());
         if (layout != null) {
           totals = totals.plus(process(file.getValue(), file.getKey(), layout));
         }
@@ -160,24 +160,24 @@ public final class Defragmenter {
     }
 
     @Override
-    FileLayout process(ByteString path, InodeId inode, FileLayout layout)
+    FileFragmentation process(ByteString path, InodeId inode, FileFragmentation layout)
         throws IOException, InterruptedException {
       if (layout.fragmented().isEmpty()) {
         return layout;
       }
       try {
         DefragResult end = moveFile(path, inode, layout);
-        FileLayout after = FileLayout.of(namespace, List.of(inode)).get(inode);
+        FileFragmentation after = FileFragmentation.of(namespace, List.of(inode)).get(inode);
         listener.fileFinished(end);
         failures = 0;
-        return after == null ? FileLayout.NOTHING : after;
+        return after == null ? FileFragmentation.NOTHING : after;
       } catch (IOException e) {
         failed(path, e);
         return layout;
       }
     }
 
-    private DefragResult moveFile(ByteString path, InodeId inode, FileLayout layout)
+    private DefragResult moveFile(ByteString path, InodeId inode, FileFragmentation layout)
         throws IOException, InterruptedException {
       FileDefragmenter file = mover.file(inode);
       String left = "";

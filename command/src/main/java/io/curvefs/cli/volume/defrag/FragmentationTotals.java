@@ -17,7 +17,7 @@ public record FragmentationTotals(
 
   private static final double GIB = 1 << 30;
 
-  FragmentationTotals plus(FileLayout file) {
+  FragmentationTotals plus(FileFragmentation file) {
     return new FragmentationTotals(
         files + 1,
         fragmentedFiles + (file.fragmented().isEmpty() ? 0 : 1),

@@ -2,7 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.util.Optional;
@@ -31,7 +31,7 @@ public interface BlockSink {
    * Waits until all blocks queued before the call are durable, but not for later ones. Idempotent.
    *
    * @throws IOException if they are not: the data stays dirty, or was dropped and is counted in
-   *     {@link WriteState#failures}
+   *     {@link UncommittedFileWrites#failures}
    */
   void awaitDurable() throws IOException;
 
@@ -54,7 +54,7 @@ public interface BlockSink {
   void scheduleCommitIfDue();
 
   /** Returns the effect of uncommitted writes on the attributes; null if there are none. */
-  WriteState.@Nullable UncommittedChanges uncommitted() throws StatusException;
+  UncommittedFileWrites.@Nullable UncommittedChanges uncommitted() throws ErrorCodeException;
 
   /** See {@link FileIo#attachToCommit}. */
   boolean attachToCommit(SetAttributes.Builder set);

@@ -28,7 +28,7 @@ public interface BlockSinkProvider extends UploadBacklog, AutoCloseable {
   }
 
   /** Returns the sink for one file's blocks. */
-  BlockSink of(InodeId inode, ChunkMap chunks, WriteState state);
+  BlockSink of(InodeId inode, FileExtentCache chunks, UncommittedFileWrites state);
 
   /** Returns the files for which an earlier mount left durable but uncommitted blocks. */
   default List<InodeId> recoveredFiles() {

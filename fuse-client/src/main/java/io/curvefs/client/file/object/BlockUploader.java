@@ -3,9 +3,9 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.file.WriteRetry;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.SetAttributes;
@@ -34,8 +34,8 @@ public final class BlockUploader implements BlockSink {
 
   private final ObjectIoContext store;
   private final InodeId inode;
-  private final ChunkMap chunks;
-  private final WriteState state;
+  private final FileExtentCache chunks;
+  private final UncommittedFileWrites state;
   private final CommitPolicy policy;
 
   /** The commit that got no response, which is retried before any other; null if there is none. */
@@ -47,8 +47,8 @@ public final class BlockUploader implements BlockSink {
   public BlockUploader(
       ObjectIoContext store,
       InodeId inode,
-      ChunkMap chunks,
-      WriteState state,
+      FileExtentCache chunks,
+      UncommittedFileWrites state,
       CommitPolicy policy) {
     this.store = store;
     this.inode = inode;
@@ -205,7 +205,7 @@ public final class BlockUploader implements BlockSink {
       while (due && commitUploaded()) {
         due = isCommitDue();
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       log.error("inode {}: cannot commit written data: {}", inode, e.getMessage());
       scheduleCommitIfDue();
     }
@@ -225,7 +225,7 @@ public final class BlockUploader implements BlockSink {
     }
   }
 
-  private void commitAll() throws StatusException {
+  private void commitAll() throws ErrorCodeException {
     long failuresBefore = state.failures();
     long attemptsBefore = state.attemptsFailed();
     long deadline = state.stallDeadline();
@@ -277,7 +277,7 @@ public final class BlockUploader implements BlockSink {
    *
    * @return whether there were any and they were committed
    */
-  private boolean commitUploaded() throws StatusException {
+  private boolean commitUploaded() throws ErrorCodeException {
     awaitSession();
     List<PendingBlock> blocks;
     CommitExtents.Builder commit;
@@ -294,10 +294,10 @@ public final class BlockUploader implements BlockSink {
     }
 
     Attributes after = null;
-    StatusException refused = null;
+    ErrorCodeException refused = null;
     try {
       after = store.namespace().commit(commit, attributes);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       refused = e;
     } finally {
       synchronized (state) {
@@ -331,7 +331,7 @@ public final class BlockUploader implements BlockSink {
    * Waits for a session first, so that a commit that cannot be sent without one does not end up in
    * doubt.
    */
-  private void awaitSession() throws StatusException {
+  private void awaitSession() throws ErrorCodeException {
     synchronized (state) {
       PendingBlock first = state.pending.queue.peekFirst();
       if (first == null || !first.isWriteThrough()) {
@@ -340,7 +340,7 @@ public final class BlockUploader implements BlockSink {
     }
     try {
       store.namespace().meta().session();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       synchronized (state) {
         state.retry.failed();
       }
@@ -363,7 +363,7 @@ public final class BlockUploader implements BlockSink {
     }
     blocks.forEach(block -> block.sent = true);
     CommitExtents.Builder request =
-        PendingBlocks.commit(inode, blocks)
+        SealedBlockQueue.commit(inode, blocks)
             .setChanged(state.changed); // applications have seen this ctime, and it must not change
     policy.prepare(blocks, request);
     chunks.passBornTo(request::setBorn);
@@ -376,11 +376,11 @@ public final class BlockUploader implements BlockSink {
    * @param refused null if it failed because of a bug
    */
   @GuardedBy("state")
-  private void commitFailed(PendingCommit commit, @Nullable StatusException refused) {
+  private void commitFailed(PendingCommit commit, @Nullable ErrorCodeException refused) {
     if (!state.pending.contains(commit.blocks.get(0))) {
       return; // dropped concurrently
     }
-    if (refused == null || WriteRetry.isPermanent(refused)) {
+    if (refused == null || DirtyDataRetryPolicy.isPermanent(refused)) {
       log.error(
           "inode {}: a commit failed; uncommitted data is lost: {}",
           inode,
@@ -396,7 +396,7 @@ public final class BlockUploader implements BlockSink {
   // ---- other changes, ordered with the writes ----
 
   @Override
-  public WriteState.@Nullable UncommittedChanges uncommitted() {
+  public UncommittedFileWrites.@Nullable UncommittedChanges uncommitted() {
     return state.uncommitted();
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CommitExtents;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -54,11 +54,11 @@ public interface CommitPolicy {
    *
    * @param refused null after an internal error
    */
-  default void notCommitted(@Nullable StatusException refused) {}
+  default void notCommitted(@Nullable ErrorCodeException refused) {}
 
   /** Handles a refused commit; what it throws goes to the thread that sent the commit. */
-  default void onCommitRejected(List<PendingBlock> blocks, StatusException refused)
-      throws StatusException {
+  default void onCommitRejected(List<PendingBlock> blocks, ErrorCodeException refused)
+      throws ErrorCodeException {
     throw refused;
   }
 

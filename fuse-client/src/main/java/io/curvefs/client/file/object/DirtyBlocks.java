@@ -1,7 +1,7 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.WriteBuffer;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,7 +60,7 @@ public final class DirtyBlocks {
   }
 
   /** Drops all dirty data and releases its pages. */
-  void release(WriteBuffer buffer) {
+  void release(DirtyMemoryLimiter buffer) {
     for (DirtyBlock window : windows.values()) {
       buffer.release(window.pages());
     }

@@ -1,10 +1,10 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiConsumer;
@@ -14,22 +14,23 @@ final class ExtentBlocks {
   private ExtentBlocks() {}
 
   /** Returns the block that contains the given offset of the extent's slice. */
-  static BlockId at(Extent extent, int sliceOffset) {
+  static SliceBlockId at(Extent extent, int sliceOffset) {
     int index = sliceOffset / ChunkLayout.BLOCK_BYTES;
-    return new BlockId(
+    return new SliceBlockId(
         extent.getSlice(), index, ChunkLayout.blockLength(extent.getSliceLength(), index));
   }
 
   /** Returns the file range that a block of an extent would cover if no newer extent hid it. */
-  static FileRange rangeOf(long chunkStart, Extent piece, BlockId id) {
+  static FileRange rangeOf(long chunkStart, Extent piece, SliceBlockId id) {
     long sliceStart = chunkStart + piece.getChunkOffset() - piece.getSliceOffset();
     return new FileRange(
         Math.max(0, sliceStart + (long) id.index() * ChunkLayout.BLOCK_BYTES), id.length());
   }
 
   /** Visits the visible blocks in a range of a chunk in order, each with its extent. */
-  static void within(List<Extent> extents, int from, int to, BiConsumer<Extent, BlockId> each) {
-    for (Extent piece : ExtentOverlay.of(extents).extentsIn(from, to)) {
+  static void within(
+      List<Extent> extents, int from, int to, BiConsumer<Extent, SliceBlockId> each) {
+    for (Extent piece : VisibleExtents.of(extents).extentsIn(from, to)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       int next = piece.getSliceOffset();
       while (next < sliceEnd) {
@@ -45,10 +46,10 @@ final class ExtentBlocks {
    *
    * @param length the bytes of the file in this chunk, at least 1
    */
-  static List<BlockId> wholeOnly(List<Extent> extents, int length) {
-    List<BlockId> blocks = new ArrayList<>();
+  static List<SliceBlockId> wholeOnly(List<Extent> extents, int length) {
+    List<SliceBlockId> blocks = new ArrayList<>();
     int at = 0;
-    for (Extent piece : ExtentOverlay.of(extents).extentsIn(0, length)) {
+    for (Extent piece : VisibleExtents.of(extents).extentsIn(0, length)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       boolean beginsAndEndsWithBlocks =
           piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES == 0

@@ -1,18 +1,18 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.slice.BlockSet;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -55,7 +55,7 @@ public final class FileBlockLister {
       long length,
       long dataVersion,
       long offset,
-      List<BlockId> blocks,
+      List<SliceBlockId> blocks,
       boolean plain,
       int nextChunk) {
     public FilePart {
@@ -63,8 +63,8 @@ public final class FileBlockLister {
     }
 
     /** Returns the identity under which a disk cache stores the whole file. */
-    public WholeFileId file() {
-      return new WholeFileId(inode.value(), dataVersion, length);
+    public FileContentVersionId file() {
+      return new FileContentVersionId(inode.value(), dataVersion, length);
     }
 
     /** Whether the file ends with this part. */
@@ -77,7 +77,7 @@ public final class FileBlockLister {
    * Returns the first part of each file that still exists, usually with one request per Raft group.
    */
   public List<FilePart> firstParts(Collection<InodeId> inodes, ChunkFilter filter)
-      throws StatusException {
+      throws ErrorCodeException {
     List<FilePart> parts = new ArrayList<>();
     for (FileChunks file : namespace.files(inodes, FIRST_CHUNKS)) {
       parts.add(part(file.getInode(), file.getChunksList(), 0, file.getChunksKnown(), filter));
@@ -88,9 +88,9 @@ public final class FileBlockLister {
   /**
    * Returns the part that starts at a chunk.
    *
-   * @throws StatusException ENOENT if the file no longer exists
+   * @throws ErrorCodeException ENOENT if the file no longer exists
    */
-  public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws StatusException {
+  public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws ErrorCodeException {
     ReadReply reply = namespace.meta().chunks(inode, chunk, CHUNKS_PER_REQUEST);
     int endChunk = chunk + CHUNKS_PER_REQUEST;
     return part(reply.getInodes(0), reply.getChunksList(), chunk, endChunk, filter);
@@ -101,21 +101,22 @@ public final class FileBlockLister {
     InodeId id = new InodeId(inode.getId());
     long offset = (long) first * ChunkLayout.CHUNK_BYTES;
     long at = offset;
-    List<BlockId> blocks = new ArrayList<>();
+    List<SliceBlockId> blocks = new ArrayList<>();
     for (IndexedChunk chunk : chunks) {
       if (filter.wants(id, chunk.getIndex())) {
         List<Extent> extents = chunk.getChunk().getExtentsList();
         long left = inode.getLength() - at;
-        List<BlockId> whole =
+        List<SliceBlockId> whole =
             at == (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES && left > 0
                 ? ExtentBlocks.wholeOnly(extents, (int) Math.min(ChunkLayout.CHUNK_BYTES, left))
                 : List.of();
         if (whole.isEmpty()) {
-          BlockSet.of(ExtentOverlay.of(extents).flattened())
-              .forEach((slice, block, length) -> blocks.add(new BlockId(slice, block, length)));
+          ReferencedObjectSet.of(VisibleExtents.of(extents).flattened())
+              .forEach(
+                  (slice, block, length) -> blocks.add(new SliceBlockId(slice, block, length)));
         } else {
           blocks.addAll(whole);
-          at += whole.stream().mapToLong(BlockId::length).sum();
+          at += whole.stream().mapToLong(SliceBlockId::length).sum();
         }
       }
     }

@@ -2,10 +2,10 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
-import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.slice.ChunkLayout;
 import java.util.HashMap;
 import java.util.Map;
@@ -29,7 +29,7 @@ final class FileReadAhead {
 
   /** The held blocks, each with the file range that it covers. */
   @GuardedBy("this")
-  private final Map<BlockId, FileRange> held = new HashMap<>();
+  private final Map<SliceBlockId, FileRange> held = new HashMap<>();
 
   @GuardedBy("this")
   private boolean isStreamed;
@@ -38,7 +38,7 @@ final class FileReadAhead {
   private long lastReadNanos;
 
   @GuardedBy("this")
-  private @Nullable BlockId lastStall;
+  private @Nullable SliceBlockId lastStall;
 
   /** Blocks that were added since the last {@link #releaseUnneeded}. */
   @GuardedBy("this")
@@ -54,7 +54,7 @@ final class FileReadAhead {
     this.streamedFiles = streamedFiles;
   }
 
-  ReadAheadPlanner.ReadAheadLimits limits(ReadStream stream) {
+  ReadAheadPlanner.ReadAheadLimits limits(ReadPatternTracker stream) {
     long share = cache.readAheadCapacity() / Math.max(1, streamedFiles.get());
     long window = Math.min(stream.readAheadBytesMax(), cache.usefulReadAheadBytes());
     return new ReadAheadPlanner.ReadAheadLimits(
@@ -62,7 +62,7 @@ final class FileReadAhead {
   }
 
   /** Holds a block that a stream is about to read or prefetch. */
-  synchronized void hold(BlockId id, FileRange range, ReadStream stream) {
+  synchronized void hold(SliceBlockId id, FileRange range, ReadPatternTracker stream) {
     lastReadNanos = System.nanoTime();
     if (!isStreamed) {
       isStreamed = true;
@@ -75,20 +75,20 @@ final class FileReadAhead {
   }
 
   @GuardedBy("this")
-  private void releaseUnneeded(ReadStream stream) {
+  private void releaseUnneeded(ReadPatternTracker stream) {
     added = 0;
-    for (BlockId id : stream.unneeded(held)) {
+    for (SliceBlockId id : stream.unneeded(held)) {
       held.remove(id);
       cache.release(id);
     }
   }
 
-  synchronized boolean holds(BlockId id) {
+  synchronized boolean holds(SliceBlockId id) {
     return held.containsKey(id);
   }
 
   /** Whether this is the first wait for the block; concurrent requests all wait for the same. */
-  synchronized boolean isNewStall(BlockId id) {
+  synchronized boolean isNewStall(SliceBlockId id) {
     boolean isNew = !id.equals(lastStall);
     lastStall = id;
     return isNew;

@@ -1,16 +1,16 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
-import io.curvefs.client.file.ReadStream;
-import io.curvefs.error.StatusException;
+import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ExtentOverlay;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -34,23 +34,27 @@ final class ObjectFileReader {
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
 
   private final ObjectIoContext store;
-  private final WriteState state;
-  private final ChunkMap chunks;
+  private final UncommittedFileWrites state;
+  private final FileExtentCache chunks;
   private final FileReadAhead readAhead;
 
   /** One read, with the read-ahead advice from its stream. */
   private record ReadContext(
-      ReadStream stream, long fileLength, ReadAheadPlanner.ReadAheadAdvice advice) {}
+      ReadPatternTracker stream, long fileLength, ReadAheadPlanner.ReadAheadAdvice advice) {}
 
   ObjectFileReader(
-      ObjectIoContext store, WriteState state, ChunkMap chunks, FileReadAhead readAhead) {
+      ObjectIoContext store,
+      UncommittedFileWrites state,
+      FileExtentCache chunks,
+      FileReadAhead readAhead) {
     this.readAhead = readAhead;
     this.store = store;
     this.state = state;
     this.chunks = chunks;
   }
 
-  int read(ReadStream stream, long offset, ByteBuffer dst, long fileLength) throws IOException {
+  int read(ReadPatternTracker stream, long offset, ByteBuffer dst, long fileLength)
+      throws IOException {
     int length = (int) Math.min(dst.remaining(), Math.max(0, fileLength - offset));
     if (length == 0) {
       return 0;
@@ -85,8 +89,9 @@ final class ObjectFileReader {
   }
 
   /** See {@link io.curvefs.client.file.FileIo#borrow}. */
-  @Nullable PagedRange borrow(ReadStream stream, long offset, int length, long fileLength)
-      throws StatusException {
+  @Nullable PagedBytesRange borrow(
+      ReadPatternTracker stream, long offset, int length, long fileLength)
+      throws ErrorCodeException {
     int from = ChunkLayout.chunkOffset(offset);
     if (length > fileLength - offset
         || length > ChunkLayout.CHUNK_BYTES - from
@@ -94,14 +99,14 @@ final class ObjectFileReader {
       return null;
     }
     List<Extent> pieces =
-        ExtentOverlay.of(extents(ChunkLayout.chunkIndex(offset))).extentsIn(from, from + length);
+        VisibleExtents.of(extents(ChunkLayout.chunkIndex(offset))).extentsIn(from, from + length);
     if (pieces.size() != 1 || pieces.get(0).getLength() != length) {
       return null;
     }
     Extent piece = pieces.get(0);
-    BlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
+    SliceBlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
     int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
-    PagedRange range =
+    PagedBytesRange range =
         within + length > id.length() ? null : store.cache().borrow(id, within, length);
     if (range != null && readAhead(stream, offset, length, fileLength).sequential()) {
       readAhead.hold(id, ExtentBlocks.rangeOf(offset - from, piece, id), stream);
@@ -111,7 +116,7 @@ final class ObjectFileReader {
 
   /** Records a read and starts the prefetches that follow from it. */
   private ReadAheadPlanner.ReadAheadAdvice readAhead(
-      ReadStream stream, long offset, int length, long fileLength) {
+      ReadPatternTracker stream, long offset, int length, long fileLength) {
     ReadAheadPlanner.ReadAheadAdvice advice =
         stream.onRead(offset, length, fileLength, readAhead.limits(stream));
     for (FileRange range : advice.ahead()) {
@@ -127,7 +132,7 @@ final class ObjectFileReader {
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      for (Extent piece : ExtentOverlay.of(extents(chunk)).extentsIn(from, to)) {
+      for (Extent piece : VisibleExtents.of(extents(chunk)).extentsIn(from, to)) {
         zeros(dst, piece.getChunkOffset() - done);
         readPiece(read, at - from, piece, dst);
         done = piece.getChunkOffset() + piece.getLength();
@@ -138,7 +143,7 @@ final class ObjectFileReader {
   }
 
   /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */
-  private List<Extent> extents(int chunk) throws StatusException {
+  private List<Extent> extents(int chunk) throws ErrorCodeException {
     while (true) {
       long before;
       List<Extent> sent;
@@ -165,7 +170,7 @@ final class ObjectFileReader {
    * Fills dst from a block that is being uploaded. Returns false if the block is not pending in
    * memory.
    */
-  private boolean readPending(BlockId id, int offset, ByteBuffer dst) {
+  private boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
     synchronized (state) {
       PendingBlock block = state.pending.find(id);
       return block != null && block.read(offset, dst);
@@ -186,7 +191,7 @@ final class ObjectFileReader {
     int done = 0;
     while (done < piece.getLength()) {
       int at = piece.getSliceOffset() + done;
-      BlockId id = ExtentBlocks.at(piece, at);
+      SliceBlockId id = ExtentBlocks.at(piece, at);
       int within = at % ChunkLayout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
@@ -209,7 +214,7 @@ final class ObjectFileReader {
     }
   }
 
-  private void readSequential(ReadContext read, BlockId id, int within, ByteBuffer dst)
+  private void readSequential(ReadContext read, SliceBlockId id, int within, ByteBuffer dst)
       throws IOException {
     if (read.advice.isLongRun()) {
       growWindowIfStalled(read, id);
@@ -217,7 +222,7 @@ final class ObjectFileReader {
     store.cache().readSequential(id, within, dst);
   }
 
-  private void growWindowIfStalled(ReadContext read, BlockId id) {
+  private void growWindowIfStalled(ReadContext read, SliceBlockId id) {
     if (!store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
       for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
         prefetch(read.stream, range, true);
@@ -225,7 +230,7 @@ final class ObjectFileReader {
     }
   }
 
-  private void readSmall(BlockId id, int within, ByteBuffer dst) throws IOException {
+  private void readSmall(SliceBlockId id, int within, ByteBuffer dst) throws IOException {
     PagedBytes content = store.cache().read(id, dst.remaining());
     try {
       content.copyTo(within, dst, dst.remaining());
@@ -238,7 +243,7 @@ final class ObjectFileReader {
    * Returns whether to fetch the whole block. A block on a local disk is as cheap to read in
    * ranges, and a short sequential run may be a single record.
    */
-  private boolean shouldFetchWhole(BlockId id, boolean isSustained) {
+  private boolean shouldFetchWhole(SliceBlockId id, boolean isSustained) {
     return isSustained || !store.cache().isOnDisk(id);
   }
 
@@ -246,7 +251,7 @@ final class ObjectFileReader {
    * Prefetches a range. Only committed blocks matter, since those being uploaded are already in
    * memory.
    */
-  private void prefetch(ReadStream stream, FileRange range, boolean isSustained) {
+  private void prefetch(ReadPatternTracker stream, FileRange range, boolean isSustained) {
     try {
       long at = range.offset();
       long end = range.offset() + range.length();
@@ -266,7 +271,7 @@ final class ObjectFileReader {
             });
         at += to - from;
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // The read itself will report the error.
     }
   }

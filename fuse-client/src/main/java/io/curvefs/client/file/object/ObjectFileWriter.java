@@ -2,11 +2,11 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.WriteBuffer;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
@@ -25,15 +25,16 @@ import org.slf4j.LoggerFactory;
  * Buffers one file's writes in {@link DirtyBlock}s and seals them into blocks, which a {@link
  * BlockSink} makes durable. Thread-safe; the file's lock is never held during a request.
  */
-final class ObjectFileWriter implements WriteBuffer.DirtyFile {
+final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   private static final Logger log = LoggerFactory.getLogger(ObjectFileWriter.class);
 
   private final ObjectIoContext store;
   private final InodeId inode;
-  private final WriteState state;
+  private final UncommittedFileWrites state;
   private final BlockSink sink;
 
-  ObjectFileWriter(ObjectIoContext store, InodeId inode, WriteState state, BlockSink sink) {
+  ObjectFileWriter(
+      ObjectIoContext store, InodeId inode, UncommittedFileWrites state, BlockSink sink) {
     this.store = store;
     this.inode = inode;
     this.state = state;
@@ -71,7 +72,7 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
    */
   private List<Long> put(
       long offset, ByteBuffer src, int length, Deque<BufferPage> pages, long failuresSeen)
-      throws StatusException {
+      throws ErrorCodeException {
     synchronized (state) {
       state.requireNoFailureSince(failuresSeen);
       if (!state.hasUndurable()) {
@@ -108,14 +109,14 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
       for (long number : numbers) {
         sendBlock(number);
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       log.warn("inode {}: cannot upload dirty data yet: {}", inode, e.getMessage());
     }
   }
 
   /** Seals and uploads a dirty block if it still exists, and returns the bytes sent. */
   @CanIgnoreReturnValue
-  private int sendBlock(long number) throws StatusException {
+  private int sendBlock(long number) throws ErrorCodeException {
     SliceId fresh = store.sliceIds().next();
     PendingBlock block;
     synchronized (state) {
@@ -130,7 +131,7 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
   }
 
   @Override
-  public long send() throws StatusException {
+  public long send() throws ErrorCodeException {
     List<Long> dirty;
     synchronized (state) {
       dirty = state.active.numbers();
@@ -155,12 +156,13 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
     List<DirtyRanges.DirtyRange> ranges = window.ranges();
     int length = window.dirtyBytes();
     long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
-    WriteState.OpenSlice continued = window.isDense() ? sliceEndingAt(windowStart) : null;
+    UncommittedFileWrites.OpenSlice continued =
+        window.isDense() ? sliceEndingAt(windowStart) : null;
     SliceId slice = continued != null ? continued.id() : fresh;
     int sliceOffset = continued != null ? continued.length() : 0;
     int sliceLength = sliceOffset + length;
     state.openSlice =
-        window.isFull() ? new WriteState.OpenSlice(slice, sliceLength, fileEnd) : null;
+        window.isFull() ? new UncommittedFileWrites.OpenSlice(slice, sliceLength, fileEnd) : null;
 
     List<Extent> extents = new ArrayList<>();
     int at = sliceOffset;
@@ -175,7 +177,8 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
               .build());
       at += range.length();
     }
-    BlockId id = new BlockId(slice.value(), sliceOffset / ChunkLayout.BLOCK_BYTES, length);
+    SliceBlockId id =
+        new SliceBlockId(slice.value(), sliceOffset / ChunkLayout.BLOCK_BYTES, length);
     PendingBlock block =
         new PendingBlock(
             id, ChunkLayout.chunkIndex(windowStart), extents, fileEnd, state.changed, window);
@@ -188,7 +191,7 @@ final class ObjectFileWriter implements WriteBuffer.DirtyFile {
 
   /** Returns the slice that a block at this file offset would continue, within the same chunk. */
   @GuardedBy("state")
-  private WriteState.@Nullable OpenSlice sliceEndingAt(long fileOffset) {
+  private UncommittedFileWrites.@Nullable OpenSlice sliceEndingAt(long fileOffset) {
     return state.openSlice != null
             && state.openSlice.fileEnd() == fileOffset
             && ChunkLayout.chunkOffset(fileOffset) != 0

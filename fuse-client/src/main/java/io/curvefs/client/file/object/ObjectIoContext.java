@@ -1,8 +1,8 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.BlockId;
-import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -21,13 +21,13 @@ public record ObjectIoContext(
     NamespaceClient namespace,
     ObjectStore objects,
     BlockCache cache,
-    WriteBuffer buffer,
+    DirtyMemoryLimiter buffer,
     SliceIdGenerator sliceIds,
     String fileSystemUuid,
     WallClock clock,
     Executor background,
     WholeFileCacher wholeFiles) {
-  public String key(BlockId id) {
+  public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }
 
@@ -36,7 +36,7 @@ public record ObjectIoContext(
    * of the upload, and completes when neither needs the content any more. A block is therefore in
    * the shared cache before it is committed.
    */
-  public CompletableFuture<Void> upload(BlockId id, List<ByteBuffer> content) {
+  public CompletableFuture<Void> upload(SliceBlockId id, List<ByteBuffer> content) {
     List<ByteBuffer> views = content.stream().map(ByteBuffer::duplicate).toList();
     CompletableFuture<Void> put = objects.put(key(id), content);
     CompletableFuture<Void> both = new CompletableFuture<>();

@@ -2,7 +2,7 @@ package io.curvefs.client.file.object;
 
 import static io.curvefs.slice.ChunkLayout.BLOCK_BYTES;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -34,7 +34,7 @@ final class ObjectSliceUploader implements SliceUploader {
     long slice = store.sliceIds().next().value();
     List<CompletableFuture<Void>> puts = new ArrayList<>();
     try {
-      for (BlockId block : blocks(slice, length)) {
+      for (SliceBlockId block : blocks(slice, length)) {
         puts.add(put(block, read(data, block.length())));
       }
     } catch (IOException e) {
@@ -50,10 +50,10 @@ final class ObjectSliceUploader implements SliceUploader {
         CompletableFuture.allOf(puts.toArray(CompletableFuture<?>[]::new)));
   }
 
-  private static List<BlockId> blocks(long slice, int length) {
-    List<BlockId> blocks = new ArrayList<>();
+  private static List<SliceBlockId> blocks(long slice, int length) {
+    List<SliceBlockId> blocks = new ArrayList<>();
     for (int index = 0; index * BLOCK_BYTES < length; index++) {
-      blocks.add(new BlockId(slice, index, ChunkLayout.blockLength(length, index)));
+      blocks.add(new SliceBlockId(slice, index, ChunkLayout.blockLength(length, index)));
     }
     return blocks;
   }
@@ -78,7 +78,7 @@ final class ObjectSliceUploader implements SliceUploader {
     }
   }
 
-  private CompletableFuture<Void> put(BlockId block, List<BufferPage> pages) {
+  private CompletableFuture<Void> put(SliceBlockId block, List<BufferPage> pages) {
     PagedBytes content = PagedBytes.adopt(pages, block.length());
     store.buffer().sending(pages.size());
     return store

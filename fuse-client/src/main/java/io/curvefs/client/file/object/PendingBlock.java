@@ -1,6 +1,6 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
 import java.nio.ByteBuffer;
@@ -15,7 +15,7 @@ public final class PendingBlock {
   /** The protobuf tag and length that precede an extent. */
   private static final int EXTENT_FRAME_BYTES = 2;
 
-  public final BlockId id;
+  public final SliceBlockId id;
   public final int chunk;
 
   /** The extents, in file order. */
@@ -39,8 +39,8 @@ public final class PendingBlock {
   public boolean uploaded;
 
   /**
-   * The value of {@link WriteState#attemptsFailed} after its last failure; 0 if it has not failed
-   * or has succeeded since.
+   * The value of {@link UncommittedFileWrites#attemptsFailed} after its last failure; 0 if it has
+   * not failed or has succeeded since.
    */
   public long failedAttempt;
 
@@ -61,7 +61,7 @@ public final class PendingBlock {
   public StagingState staging = () -> false;
 
   public PendingBlock(
-      BlockId id,
+      SliceBlockId id,
       int chunk,
       List<Extent> extents,
       long fileEnd,

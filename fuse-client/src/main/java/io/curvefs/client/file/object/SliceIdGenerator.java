@@ -1,7 +1,7 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import java.util.concurrent.atomic.AtomicLong;
@@ -24,7 +24,7 @@ public final class SliceIdGenerator {
   /** Supplies the current session. */
   @FunctionalInterface
   interface SessionSupplier {
-    SessionId current() throws StatusException;
+    SessionId current() throws ErrorCodeException;
   }
 
   /**
@@ -37,11 +37,11 @@ public final class SliceIdGenerator {
     this.first = first % COUNT;
   }
 
-  public SliceId next() throws StatusException {
+  public SliceId next() throws ErrorCodeException {
     SessionId session = sessions.current();
     long number = issued.getAndIncrement();
     if (number >= COUNT) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           ErrorCode.EIO,
           "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
     }

@@ -1,8 +1,8 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
-import io.curvefs.error.StatusException;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
 import java.util.List;
@@ -21,18 +21,18 @@ final class WholeFileCacher {
 
   private final WholeFileSink disk;
   private final Executor background;
-  private final Set<WholeFileId> waiting = ConcurrentHashMap.newKeySet();
+  private final Set<FileContentVersionId> waiting = ConcurrentHashMap.newKeySet();
 
   /** Stores the part of a file that starts at an offset; see {@code BlockCache.cacheWholeFile}. */
   @FunctionalInterface
   interface WholeFileSink {
-    boolean keepWhole(WholeFileId file, long offset, List<BlockId> blocks);
+    boolean keepWhole(FileContentVersionId file, long offset, List<SliceBlockId> blocks);
   }
 
   /** Supplies a file's chunks at one data version, or none if the version has changed. */
   @FunctionalInterface
   interface VersionedChunkSource {
-    List<Extent> extentsAt(long dataVersion, int index) throws StatusException;
+    List<Extent> extentsAt(long dataVersion, int index) throws ErrorCodeException;
   }
 
   WholeFileCacher(WholeFileSink disk, Executor background) {
@@ -40,13 +40,13 @@ final class WholeFileCacher {
     this.background = background;
   }
 
-  void keep(WholeFileId file, VersionedChunkSource chunks) {
+  void keep(FileContentVersionId file, VersionedChunkSource chunks) {
     if (waiting.size() < WAITING_MAX && waiting.add(file)) {
       background.execute(
           () -> {
             try {
               storeWhole(file, chunks);
-            } catch (StatusException e) {
+            } catch (ErrorCodeException e) {
               // The next open tries again.
             } finally {
               waiting.remove(file);
@@ -55,11 +55,12 @@ final class WholeFileCacher {
     }
   }
 
-  private void storeWhole(WholeFileId file, VersionedChunkSource chunks) throws StatusException {
+  private void storeWhole(FileContentVersionId file, VersionedChunkSource chunks)
+      throws ErrorCodeException {
     for (int chunk = 0; chunk < ChunkLayout.chunkCount(file.length()); chunk++) {
       long offset = (long) chunk * ChunkLayout.CHUNK_BYTES;
       int length = (int) Math.min(ChunkLayout.CHUNK_BYTES, file.length() - offset);
-      List<BlockId> blocks =
+      List<SliceBlockId> blocks =
           ExtentBlocks.wholeOnly(chunks.extentsAt(file.version(), chunk), length);
       if (blocks.isEmpty() || !disk.keepWhole(file, offset, blocks)) {
         return;

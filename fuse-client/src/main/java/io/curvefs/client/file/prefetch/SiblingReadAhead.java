@@ -3,7 +3,7 @@ package io.curvefs.client.file.prefetch;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
@@ -101,7 +101,7 @@ public final class SiblingReadAhead implements AutoCloseable {
           fetch.accept(file);
         }
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       // An open of these files reports the error.
     }
   }

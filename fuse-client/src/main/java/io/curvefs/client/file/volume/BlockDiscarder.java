@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Discard;
 import io.curvefs.proto.Discards;
 import io.curvefs.space.BlockRange;
@@ -148,7 +148,7 @@ final class BlockDiscarder implements AutoCloseable {
     Discards response;
     try {
       response = meta.discards(number, group.done, ranges);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       log.debug("group {}: nothing to discard now: {}", number, e.getMessage());
       group.done.clear(); // a new leader may not know these keys
       return false;

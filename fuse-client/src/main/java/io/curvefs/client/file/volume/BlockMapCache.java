@@ -3,7 +3,7 @@ package io.curvefs.client.file.volume;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.FileChunks;
@@ -101,21 +101,21 @@ final class BlockMapCache {
   /**
    * Maps a whole range, including holes. Fetches mappings that are missing or too old for a read.
    */
-  BlockMapping locate(long from, long to) throws StatusException {
+  BlockMapping locate(long from, long to) throws ErrorCodeException {
     return locate(from, to, freshness::isFresh);
   }
 
   /** Maps one block; the result may be a hole. */
-  BlockRun at(long block) throws StatusException {
+  BlockRun at(long block) throws ErrorCodeException {
     return locate(block, block + 1).runs().get(0);
   }
 
   /** Like {@link #locate}, with mappings fresh enough to start a write now. */
-  BlockMapping locateToWrite(long from, long to) throws StatusException {
+  BlockMapping locateToWrite(long from, long to) throws ErrorCodeException {
     return locate(from, to, freshness::mayChange);
   }
 
-  private BlockMapping locate(long from, long to, LongPredicate isFresh) throws StatusException {
+  private BlockMapping locate(long from, long to, LongPredicate isFresh) throws ErrorCodeException {
     for (int tries = 0; tries < FETCH_ATTEMPTS_MAX; tries++) {
       int missing;
       synchronized (this) {
@@ -157,7 +157,7 @@ final class BlockMapCache {
    * Returns the version of the cached mappings, regardless of age. Fetches one if nothing is
    * cached.
    */
-  FileVersion version() throws StatusException {
+  FileVersion version() throws ErrorCodeException {
     for (int tries = 0; tries < FETCH_ATTEMPTS_MAX; tries++) {
       synchronized (this) {
         if (!requestedAt.isEmpty()) {
@@ -173,7 +173,7 @@ final class BlockMapCache {
    * Like {@link #version}, but refetches if the version was last confirmed more than {@code age}
    * ago.
    */
-  FileVersion versionWithin(Duration age) throws StatusException {
+  FileVersion versionWithin(Duration age) throws ErrorCodeException {
     synchronized (this) {
       if (nanoTime.getAsLong() - confirmedAt > age.toNanos()) {
         invalidate();
@@ -182,8 +182,9 @@ final class BlockMapCache {
     return version();
   }
 
-  private StatusException contentionError() {
-    return new StatusException(ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+  private ErrorCodeException contentionError() {
+    return new ErrorCodeException(
+        ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
   }
 
   private static int chunkOf(long block) {
@@ -201,7 +202,7 @@ final class BlockMapCache {
     return -1;
   }
 
-  private void fetch(int first, int count) throws StatusException {
+  private void fetch(int first, int count) throws ErrorCodeException {
     long before;
     synchronized (this) {
       before = invalidations;
@@ -209,7 +210,7 @@ final class BlockMapCache {
     long at = nanoTime.getAsLong();
     ReadReply reply = meta.chunks(inode, first, count);
     if (reply.getInodesCount() == 0) {
-      throw new StatusException(ErrorCode.ESTALE);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     synchronized (this) {
       if (before == invalidations) {

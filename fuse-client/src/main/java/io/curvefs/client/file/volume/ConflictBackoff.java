@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.concurrent.ThreadLocalRandom;
 
@@ -26,22 +26,23 @@ final class ConflictBackoff {
   /**
    * Pauses before the next attempt after a version conflict.
    *
-   * @throws StatusException BUSY after too many conflicts; EINTR if interrupted
+   * @throws ErrorCodeException BUSY after too many conflicts; EINTR if interrupted
    */
-  void onConflict() throws StatusException {
+  void onConflict() throws ErrorCodeException {
     if (++conflicts == TRIES_MAX) {
-      throw new StatusException(ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+      throw new ErrorCodeException(
+          ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
     }
     try {
       Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(conflicts, PAUSE_MILLIS_MAX)));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.EINTR);
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 
   /** Pauses after an attempt that failed with CHANGED, and rethrows any other error. */
-  void onConflict(StatusException refused) throws StatusException {
+  void onConflict(ErrorCodeException refused) throws ErrorCodeException {
     if (refused.errorCode() != ErrorCode.CHANGED) {
       throw refused;
     }

@@ -229,7 +229,7 @@ final class DirtyPages {
   }
 
   /** Saves a block's dirty data in {@code ends}, if this set contains its page. */
-  void saveTailWrites(TailBlockWrites ends, long block) {
+  void saveTailWrites(UncommittedTailBlockCopy ends, long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
     if (page != null) {
       ends.save(block, page.bytes, dirtyRangesOf(block), withinPage(block));

@@ -2,7 +2,7 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
@@ -72,7 +72,7 @@ public final class FileDefragmenter {
     for (int tries = 1; ; tries++) {
       try {
         return moveOnce(chunk, copied);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         ChunkMoveResult refused = resultOf(e);
         if (refused != ChunkMoveResult.CHANGED || tries == TRIES_MAX) {
           return refused;
@@ -82,7 +82,7 @@ public final class FileDefragmenter {
     }
   }
 
-  private static ChunkMoveResult resultOf(StatusException refusal) throws StatusException {
+  private static ChunkMoveResult resultOf(ErrorCodeException refusal) throws ErrorCodeException {
     return switch (refusal.errorCode()) {
       case EBUSY -> ChunkMoveResult.OPEN;
       case CHANGED -> ChunkMoveResult.CHANGED;
@@ -117,7 +117,7 @@ public final class FileDefragmenter {
               .setInode(inode.value())
               .setBasedOn(located.version().dataVersion())
               .setMoved(true);
-      BlockCommit.byChunk(moved).forEach(commit::addChunks);
+      VolumeBlockCommitter.byChunk(moved).forEach(commit::addChunks);
       Attributes after = mover.meta.commit(commit, granted.session());
       done = true;
       committed.committed(after, moved);
@@ -134,10 +134,10 @@ public final class FileDefragmenter {
    * now.
    */
   private VolumeMetadataClient.BlockGrant reserve(int blocks, int pieces, long afterAddress)
-      throws StatusException {
+      throws ErrorCodeException {
     try {
       return mover.meta.reserveToMove(inode, blocks, 1, afterAddress);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (!ReservedBlockPool.isOutOfSpace(e.errorCode()) || pieces / 2 < 2) {
         throw e;
       }
@@ -147,7 +147,7 @@ public final class FileDefragmenter {
 
   /** Maps the same file blocks onto the given volume ranges. */
   private static List<BlockRun> mapOnto(List<BlockRun> runs, List<BlockRange> ranges)
-      throws StatusException {
+      throws ErrorCodeException {
     BlockRunMap out = new BlockRunMap();
     int range = 0;
     int used = 0;
@@ -155,7 +155,7 @@ public final class FileDefragmenter {
       for (long at = run.fileBlock(); at < run.end(); ) {
         if (range == ranges.size()) {
           // from a metaserver that does not support moves
-          throw new StatusException(ErrorCode.ENOSPC);
+          throw new ErrorCodeException(ErrorCode.ENOSPC);
         }
         BlockRange on = ranges.get(range);
         int count = (int) Math.min(run.end() - at, on.count() - used);
@@ -179,7 +179,7 @@ public final class FileDefragmenter {
       List<BlockRun> target, BlockMapCache.FileVersion of, SessionId session, LongConsumer copied)
       throws IOException, InterruptedException {
     VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
-    TransferWindow transfers = new TransferWindow(mover.transfers);
+    ParallelTransferRunner transfers = new ParallelTransferRunner(mover.transfers);
     try {
       for (BlockRun run : target) {
         for (long at = run.fileBlock(); at < run.end(); at += PIECE_BLOCKS) {
@@ -203,7 +203,7 @@ public final class FileDefragmenter {
         reader.readCommitted(
             piece.fileBlock() * BLOCK, content.capacity(), new VolumeReader.BufferTarget(content));
     if (!read.equals(of)) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     ByteBuffer written = BounceBuffer.of(content.capacity()).put(content).flip();
     mover.meta.requireCurrent(session);

@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
@@ -85,10 +85,10 @@ final class OverwrittenBlocks {
    * @param ends the data that can be rewritten. Other mounts replace such last blocks with copies,
    *     or zero them past the end of file that they know
    * @return the blocks that need rewriting, or null if the caller must retry with a newer version
-   * @throws StatusException EIO if another mount has freed some of the blocks
+   * @throws ErrorCodeException EIO if another mount has freed some of the blocks
    */
   @Nullable List<SuspectBlock> findSuspectBlocks(
-      BlockMapCache.FileVersion now, TailBlockWrites ends) throws IOException {
+      BlockMapCache.FileVersion now, UncommittedTailBlockCopy ends) throws IOException {
     BlockMapCache.FileVersion then = foundIn;
     if (then == null || then.dataVersion() == now.dataVersion()) {
       return List.of();
@@ -105,7 +105,7 @@ final class OverwrittenBlocks {
       boolean same = BlockRunMap.of(located.runs()).all().equals(List.of(run));
       boolean isKept = ends.has(run.fileBlock()) && !found.isHole();
       if (exposed || !(same || isKept)) {
-        throw new StatusException(
+        throw new ErrorCodeException(
             ErrorCode.EIO,
             "inode "
                 + inode

@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.space.BlockRange;
@@ -48,7 +48,7 @@ final class PageFlusher {
 
   private final DirtyPages pages;
   private final VolumeDevices.UnflushedVolumes unflushed;
-  private final TransferWindow writes;
+  private final ParallelTransferRunner writes;
 
   /** Blocks that this write-out added to the file. */
   private final List<BlockRun> added = new ArrayList<>();
@@ -106,7 +106,7 @@ final class PageFlusher {
     this.owner = owner;
     this.pages = pages;
     this.unflushed = unflushed;
-    this.writes = new TransferWindow(store.transfers());
+    this.writes = new ParallelTransferRunner(store.transfers());
   }
 
   List<BlockRun> added() {
@@ -138,13 +138,13 @@ final class PageFlusher {
    */
   private record BlockOwnership(@Nullable SessionId session, long requestedAt) {
     /** Waits while the session's lease is in doubt. */
-    void await(VolumeIoContext store) throws StatusException {
+    void await(VolumeIoContext store) throws ErrorCodeException {
       if (session != null) {
         store.meta().awaitSessionResolved(session);
       }
     }
 
-    void check(VolumeIoContext store) throws StatusException {
+    void check(VolumeIoContext store) throws ErrorCodeException {
       if (session != null) {
         store.meta().requireCurrent(session);
       }
@@ -177,7 +177,7 @@ final class PageFlusher {
     WritableParts now = known;
     for (int tries = 0; !now.ownership.isFresh(store); tries++) {
       if (tries == RENEWALS_MAX) {
-        throw new StatusException(ErrorCode.BUSY, "the volume is too slow to be written to");
+        throw new ErrorCodeException(ErrorCode.BUSY, "the volume is too slow to be written to");
       }
       BlockMapCache.BlockMapping located = committed.locateToWrite(run.fileBlock(), run.end());
       List<BlockRun> same =
@@ -248,7 +248,7 @@ final class PageFlusher {
   }
 
   /** Saves the data written in place to the file's current or former last blocks. */
-  void saveTailWrites(TailBlockWrites ends) {
+  void saveTailWrites(UncommittedTailBlockCopy ends) {
     Set<Long> blocks = new HashSet<>(endBlocks);
     blocks.addAll(ends.blocks());
     for (long block : blocks) {

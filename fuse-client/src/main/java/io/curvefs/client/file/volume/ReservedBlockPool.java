@@ -1,9 +1,9 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.meta.SpaceClient;
+import io.curvefs.client.meta.BlockReservationClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.flow.ExponentialBackoff;
@@ -49,7 +49,7 @@ final class ReservedBlockPool {
   private final Executor background;
   private final Runnable shortage;
   private final LongSupplier nanoTime;
-  private final AbandonedBlocks abandoned;
+  private final ReservedBlockQuarantine abandoned;
 
   /**
    * Unused ranges by start address, with adjacent ranges merged. All belong to {@link #session}.
@@ -124,7 +124,7 @@ final class ReservedBlockPool {
     this.background = background;
     this.shortage = shortage;
     this.nanoTime = nanoTime;
-    this.abandoned = new AbandonedBlocks(meta, group, nanoTime);
+    this.abandoned = new ReservedBlockQuarantine(meta, group, nanoTime);
   }
 
   /**
@@ -152,9 +152,10 @@ final class ReservedBlockPool {
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
    * @return the number earmarked, at least one, so that a volume can be filled to its last block
-   * @throws StatusException ENOSPC if no block is free
+   * @throws ErrorCodeException ENOSPC if no block is free
    */
-  int earmark(InodeId inode, int count, int totalNeeded, long afterAddress) throws StatusException {
+  int earmark(InodeId inode, int count, int totalNeeded, long afterAddress)
+      throws ErrorCodeException {
     SpaceWait spaceWait = new SpaceWait(totalNeeded);
     while (true) {
       int here;
@@ -166,7 +167,7 @@ final class ReservedBlockPool {
         long spare = blocks - earmarked;
         if (sharedFailure != null && sharedFailureCutoff - spaceWait.begun > 0) {
           if (sharedFailure != ErrorCode.ENOSPC || spare <= 0) {
-            throw new StatusException(sharedFailure);
+            throw new ErrorCodeException(sharedFailure);
           }
           spaceWait.rejected = true;
         }
@@ -206,14 +207,14 @@ final class ReservedBlockPool {
    *     anywhere
    * @return the block, or null if none is available now
    */
-  @Nullable ReservedRanges tryTakeOne(InodeId inode, long afterAddress) throws StatusException {
+  @Nullable ReservedRanges tryTakeOne(InodeId inode, long afterAddress) throws ErrorCodeException {
     ReservedRanges here = tryTakeOne(afterAddress);
     if (here != null) {
       return here;
     }
     try {
       add(meta.reserveSpare(inode, poolSet, afterAddress));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (isOutOfSpace(e.errorCode()) || isOutage(e.errorCode())) {
         return null;
       }
@@ -223,7 +224,7 @@ final class ReservedBlockPool {
   }
 
   private synchronized @Nullable ReservedRanges tryTakeOne(long afterAddress)
-      throws StatusException {
+      throws ErrorCodeException {
     dropIfSessionEnded();
     if (isSessionInDoubt() || blocks - earmarked <= 0) {
       return null;
@@ -270,7 +271,8 @@ final class ReservedBlockPool {
         closesReportedAt = nanoTime.getAsLong();
         boolean some = meta.reportClosedFiles();
         closesEffectiveAt =
-            nanoTime.getAsLong() + (some ? SpaceClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0);
+            nanoTime.getAsLong()
+                + (some ? BlockReservationClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0);
       }
       return nanoTime.getAsLong() - closesEffectiveAt < 0;
     }
@@ -289,12 +291,12 @@ final class ReservedBlockPool {
     }
 
     /** Sleeps with exponential backoff. */
-    void pause() throws StatusException {
+    void pause() throws ErrorCodeException {
       try {
         Thread.sleep(pauseMillis);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new StatusException(ErrorCode.EINTR);
+        throw new ErrorCodeException(ErrorCode.EINTR);
       }
       pauseMillis = BACKOFF_MILLIS.after(pauseMillis);
     }
@@ -305,12 +307,12 @@ final class ReservedBlockPool {
    * Bounded by the request timeout.
    */
   @GuardedBy("this")
-  private void awaitResponse() throws StatusException {
+  private void awaitResponse() throws ErrorCodeException {
     try {
       TimeUnit.MILLISECONDS.timedWait(this, RETRY_MILLIS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.EINTR);
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 
@@ -337,7 +339,7 @@ final class ReservedBlockPool {
     }
     try {
       add(meta.reserve(inode, poolSet, wanted, 1, afterAddress));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       synchronized (this) {
         scarce = true; // the next writer that needs blocks gets the error
       }
@@ -373,11 +375,11 @@ final class ReservedBlockPool {
 
   private void reserve(
       InodeId inode, int wanted, int needed, long afterAddress, SpaceWait spaceWait)
-      throws StatusException {
+      throws ErrorCodeException {
     long begun = nanoTime.getAsLong();
     try {
       add(meta.reserve(inode, poolSet, wanted, needed, afterAddress));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
         spaceWait.pause();
         return; // retried in the next session
@@ -395,7 +397,7 @@ final class ReservedBlockPool {
         if (full && needed == 1) {
           shareFailure(ErrorCode.ENOSPC, spaceWait.failureCutoff(e.errorCode(), begun));
         }
-        throw full ? new StatusException(ErrorCode.ENOSPC) : e;
+        throw full ? new ErrorCodeException(ErrorCode.ENOSPC) : e;
       }
       shortage.run();
       spaceWait.pause();
@@ -468,9 +470,9 @@ final class ReservedBlockPool {
    * @param inode an inode of the group, on whose behalf blocks are requested
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws StatusException if there are no free blocks or no session
+   * @throws ErrorCodeException if there are no free blocks or no session
    */
-  void renewEarmarked(InodeId inode, long afterAddress) throws StatusException {
+  void renewEarmarked(InodeId inode, long afterAddress) throws ErrorCodeException {
     synchronized (this) {
       dropIfSessionEnded();
       if (blocks >= earmarked && !isSessionInDoubt()) {
@@ -482,7 +484,7 @@ final class ReservedBlockPool {
     unearmark(1);
     try {
       earmark(inode, 1, 1, afterAddress);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       unearmark(-1);
       throw e;
     }
@@ -493,9 +495,9 @@ final class ReservedBlockPool {
    *
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws StatusException SESSION_EXPIRED if the session, and with it the blocks, are lost
+   * @throws ErrorCodeException SESSION_EXPIRED if the session, and with it the blocks, are lost
    */
-  synchronized ReservedRanges take(int count, long afterAddress) throws StatusException {
+  synchronized ReservedRanges take(int count, long afterAddress) throws ErrorCodeException {
     earmarked -= count;
     dropIfSessionEnded();
     SessionId owner = session;
@@ -610,7 +612,7 @@ final class ReservedBlockPool {
     if (!spare.isEmpty()) {
       try {
         meta.releaseBlocks(group, owner, numberMax, spare);
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         // The outcome is unknown, so the blocks must not be used;
         // VolumeMetadataClient.resolveInDoubtRequests retries the
         // request.

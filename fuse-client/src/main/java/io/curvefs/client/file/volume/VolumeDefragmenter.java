@@ -3,7 +3,7 @@ package io.curvefs.client.file.volume;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.throttle.ByteRateLimiter;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -32,7 +32,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
       Executors.newFixedThreadPool(
           TRANSFER_THREADS, new DefaultThreadFactory("volume-transfer", true));
   private final BlockDiscarder discarder;
-  private final Map<Integer, AbandonedBlocks> abandoned = new ConcurrentHashMap<>();
+  private final Map<Integer, ReservedBlockQuarantine> abandoned = new ConcurrentHashMap<>();
 
   VolumeDefragmenter(
       VolumeMetadataClient meta,
@@ -70,7 +70,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
             number -> volumes.open(number, freshness.transferTimeout()), new VolumeMeters());
     VolumeDefragmenter mover =
         new VolumeDefragmenter(
-            new RemoteVolumeMeta(namespace, devices),
+            new RpcVolumeMetadataClient(namespace, devices),
             devices,
             freshness,
             bandwidth,
@@ -97,9 +97,10 @@ public final class VolumeDefragmenter implements AutoCloseable {
   /**
    * Abandons reserved blocks that will not be committed. A write to them may still be in flight.
    */
-  void abandon(InodeId inode, VolumeMetadataClient.BlockGrant granted) throws StatusException {
+  void abandon(InodeId inode, VolumeMetadataClient.BlockGrant granted) throws ErrorCodeException {
     abandoned
-        .computeIfAbsent(meta.groupOf(inode), group -> new AbandonedBlocks(meta, group, nanoTime))
+        .computeIfAbsent(
+            meta.groupOf(inode), group -> new ReservedBlockQuarantine(meta, group, nanoTime))
         .add(
             new ReservedBlockPool.ReservedRanges(
                 granted.session(), granted.number(), granted.ranges()),
@@ -108,7 +109,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
 
   void releaseExpired() {
     if (devices.hasNoInDoubtWrites()) {
-      abandoned.values().forEach(AbandonedBlocks::releaseExpired);
+      abandoned.values().forEach(ReservedBlockQuarantine::releaseExpired);
     }
     meta.resolveInDoubtRequests();
   }

@@ -1,6 +1,6 @@
 package io.curvefs.client.file.volume;
 
-import io.curvefs.runtime.fault.FaultPoint;
+import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceTimeoutException;
@@ -349,7 +349,7 @@ final class VolumeDevices implements AutoCloseable {
         && !volume.flushedEarly.getAndSet(true)) {
       earlyFlushes.execute(() -> flushEarly(volume));
     }
-    FaultPoint.BLOCKS_WRITTEN.reached();
+    CrashPoint.BLOCKS_WRITTEN.reached();
     meters.writes.increment();
     meters.bytesWritten.add(range.bytes());
   }
@@ -369,7 +369,7 @@ final class VolumeDevices implements AutoCloseable {
   /** Discards (trims) blocks whose content is no longer needed. */
   void discard(BlockRange range) throws IOException {
     if (use(volumeOf(range), device -> device.discard(range.deviceOffset(), range.bytes()))) {
-      FaultPoint.BLOCKS_DISCARDED.reached();
+      CrashPoint.BLOCKS_DISCARDED.reached();
       meters.bytesDiscarded.add(range.bytes());
     }
   }
@@ -393,7 +393,7 @@ final class VolumeDevices implements AutoCloseable {
           });
       meters.flushes.increment();
     }
-    FaultPoint.DEVICES_FLUSHED.reached();
+    CrashPoint.DEVICES_FLUSHED.reached();
   }
 
   /** Whether no timed-out write can still be executed. */

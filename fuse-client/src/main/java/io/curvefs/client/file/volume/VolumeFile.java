@@ -4,11 +4,11 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.FileIo;
-import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.space.VolumeLayout;
@@ -57,12 +57,12 @@ final class VolumeFile implements FileIo {
   }
 
   @Override
-  public ReadStream stream(long readAheadBytesMax) {
-    return new ReadStream(readAheadBytesMax);
+  public ReadPatternTracker stream(long readAheadBytesMax) {
+    return new ReadPatternTracker(readAheadBytesMax);
   }
 
   @Override
-  public int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
+  public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
     committed.invalidateIfOlderThan(attributes.dataVersion());
     int length = (int) Math.min(dst.remaining(), Math.max(0, attributes.length() - offset));
@@ -146,7 +146,7 @@ final class VolumeFile implements FileIo {
     ReservedBlockPool pool = writer.pool();
     try {
       return pool.earmark(inode, blocks, totalNeeded, behind);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOSPC || !writer.hasEarmarkedBlocks()) {
         throw e;
       }
@@ -230,7 +230,7 @@ final class VolumeFile implements FileIo {
         }
         zeroed = true;
         return action.get();
-      } catch (StatusException e) {
+      } catch (ErrorCodeException e) {
         if (!zeroed && e.errorCode() == ErrorCode.SESSION_EXPIRED) {
           // the block for the zeros was lost too; the next session reserves another
           backoff.onConflict();
@@ -273,7 +273,7 @@ final class VolumeFile implements FileIo {
           Attributes after = store.meta().punchHole(inode, first, behind - first, base);
           changed();
           return Optional.of(after);
-        } catch (StatusException e) {
+        } catch (ErrorCodeException e) {
           backoff.onConflict(e);
         }
       }
@@ -311,7 +311,7 @@ final class VolumeFile implements FileIo {
   }
 
   @Override
-  public Attributes withUncommitted(AttributeSource source) throws StatusException {
+  public Attributes withUncommitted(AttributeSource source) throws ErrorCodeException {
     return writer.withUncommitted(source);
   }
 

@@ -1,8 +1,8 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
-import io.curvefs.client.file.WriteBuffer;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.Executor;
@@ -22,7 +22,7 @@ record VolumeIoContext(
     VolumeDevices devices,
     PoolLookup pools,
     BlockMapTtl freshness,
-    WriteBuffer buffer,
+    DirtyMemoryLimiter buffer,
     FileDataListener listener,
     WallClock clock,
     Executor background,
@@ -32,6 +32,6 @@ record VolumeIoContext(
   /** Finds the pool of reserved blocks for a file. */
   @FunctionalInterface
   interface PoolLookup {
-    ReservedBlockPool of(InodeId inode) throws StatusException;
+    ReservedBlockPool of(InodeId inode) throws ErrorCodeException;
   }
 }

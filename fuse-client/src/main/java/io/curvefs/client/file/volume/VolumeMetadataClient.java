@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
@@ -20,22 +20,22 @@ import org.jspecify.annotations.Nullable;
  */
 interface VolumeMetadataClient {
   /** Reads chunk rows of a file, together with its inode at the same point in time. */
-  ReadReply chunks(InodeId inode, int first, int count) throws StatusException;
+  ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException;
 
   /** Returns the last cached attributes regardless of age, or null if there are none. */
   @Nullable Attributes lastSeen(InodeId inode);
 
   /** Fetches the current attributes with one request. */
-  Attributes attributes(InodeId inode) throws StatusException;
+  Attributes attributes(InodeId inode) throws ErrorCodeException;
 
   /** Returns the last known numbers of the file system's volumes. */
   List<Integer> volumes();
 
   /** Returns the poolset that supplies the file's blocks. */
-  String poolSetOf(InodeId inode) throws StatusException;
+  String poolSetOf(InodeId inode) throws ErrorCodeException;
 
   /** Returns a number that identifies the Raft group that supplies the file's space. */
-  int groupOf(InodeId inode) throws StatusException;
+  int groupOf(InodeId inode) throws ErrorCodeException;
 
   /**
    * Blocks that a session owns until they are committed or returned, or the session ends.
@@ -54,17 +54,18 @@ interface VolumeMetadataClient {
    * @param blocksMin the minimum acceptable number of blocks
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws StatusException ENOSPC; SPACE_RESTS if a retry within the quarantine period may
+   * @throws ErrorCodeException ENOSPC; SPACE_RESTS if a retry within the quarantine period may
    *     succeed; SPACE_HELD_OPEN, see {@link #reportClosedFiles}
    */
   BlockGrant reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
-      throws StatusException;
+      throws ErrorCodeException;
 
   /**
    * Reserves one block like {@link #reserve}, on a best-effort basis: does not wait for new
    * volumes.
    */
-  BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress) throws StatusException;
+  BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress)
+      throws ErrorCodeException;
 
   /**
    * Reports files that this mount has closed. Deleted files keep their blocks until their close is
@@ -79,11 +80,11 @@ interface VolumeMetadataClient {
    *
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws StatusException EBUSY if a client may have the file open; ENOSPC, SPACE_RESTS and
+   * @throws ErrorCodeException EBUSY if a client may have the file open; ENOSPC, SPACE_RESTS and
    *     SPACE_HELD_OPEN also if free space is too fragmented
    */
   BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
-      throws StatusException;
+      throws ErrorCodeException;
 
   /**
    * Returns those of the blocks that are still reserved. The caller must no longer write to them.
@@ -93,7 +94,7 @@ interface VolumeMetadataClient {
    *     again
    */
   void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
-      throws StatusException;
+      throws ErrorCodeException;
 
   /**
    * Recovers blocks that timed-out requests reserved or failed to return, which would otherwise
@@ -107,7 +108,7 @@ interface VolumeMetadataClient {
    * @param session the session that reserved the blocks, or null if no reservation is needed
    */
   default Attributes commit(CommitBlocks.Builder commit, @Nullable SessionId session)
-      throws StatusException {
+      throws ErrorCodeException {
     return commit(commit, AttributesToCommit.NONE, session);
   }
 
@@ -118,24 +119,24 @@ interface VolumeMetadataClient {
    */
   Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
-      throws StatusException;
+      throws ErrorCodeException;
 
   /**
    * Deallocates whole blocks of a file.
    *
    * @param first file offset / 4 KiB
    * @param basedOn the required file version, or null to punch unconditionally
-   * @throws StatusException CHANGED if the file's version differs
+   * @throws ErrorCodeException CHANGED if the file's version differs
    */
   Attributes punchHole(
       InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
-      throws StatusException;
+      throws ErrorCodeException;
 
   /** Whether the session's lease is certainly valid now, so that it still owns its reservations. */
   boolean isCurrent(SessionId session);
 
   /** See {@link io.curvefs.client.meta.LockClient#requireLocksHeld}. */
-  void requireLocks(InodeId inode) throws StatusException;
+  void requireLocks(InodeId inode) throws ErrorCodeException;
 
   /** Whether there is a session whose lease is certainly valid now. */
   boolean hasSession();
@@ -143,9 +144,9 @@ interface VolumeMetadataClient {
   /**
    * Waits until the mount has a certainly valid lease, in the same session or a new one.
    *
-   * @throws StatusException BUSY if that takes longer than the request timeout
+   * @throws ErrorCodeException BUSY if that takes longer than the request timeout
    */
-  void awaitSession() throws StatusException;
+  void awaitSession() throws ErrorCodeException;
 
   /**
    * Whether the session has ended and lost its reservations. A session in doubt is neither current
@@ -162,24 +163,24 @@ interface VolumeMetadataClient {
    *
    * @param done keys from earlier responses for which no discard is in flight
    */
-  Discards discards(int group, List<ByteString> done, int rangesMax) throws StatusException;
+  Discards discards(int group, List<ByteString> done, int rangesMax) throws ErrorCodeException;
 
   /** Waits while the session's lease is in doubt. */
-  default void awaitSessionResolved(SessionId session) throws StatusException {
+  default void awaitSessionResolved(SessionId session) throws ErrorCodeException {
     if (!isCurrent(session) && !hasEnded(session)) {
       awaitSession();
     }
   }
 
   /** Checks that the session is current. Call this before using blocks that it has reserved. */
-  default void requireCurrent(SessionId session) throws StatusException {
+  default void requireCurrent(SessionId session) throws ErrorCodeException {
     if (!isCurrent(session)) {
       throw sessionLost();
     }
   }
 
-  static StatusException sessionLost() {
-    return new StatusException(
+  static ErrorCodeException sessionLost() {
+    return new ErrorCodeException(
         ErrorCode.SESSION_EXPIRED,
         "the session with the metaservers was lost: the reserved blocks no longer belong"
             + " to this mount");

@@ -15,14 +15,14 @@ public final class VolumeMeters {
   final LongAdder bytesDiscarded = new LongAdder();
 
   /** Publishes the counters; see docs/reference/metrics.md. */
-  public void register(MeterRegistry registry, VolumeIoProvider contents) {
+  public void register(MeterRegistry registry, VolumeFileIoProvider contents) {
     counter(registry, "curvefs.volume.reads", reads);
     counter(registry, "curvefs.volume.bytes.read", bytesRead);
     counter(registry, "curvefs.volume.writes", writes);
     counter(registry, "curvefs.volume.bytes.written", bytesWritten);
     counter(registry, "curvefs.volume.flushes", flushes);
     counter(registry, "curvefs.volume.bytes.discarded", bytesDiscarded);
-    Gauge.builder("curvefs.volume.blocks.reserved", contents, VolumeIoProvider::blocksReserved)
+    Gauge.builder("curvefs.volume.blocks.reserved", contents, VolumeFileIoProvider::blocksReserved)
         .register(registry);
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -102,7 +102,7 @@ final class VolumeReader {
         return located.version();
       }
     }
-    throw new StatusException(
+    throw new ErrorCodeException(
         ErrorCode.EIO, "the volume is too slow: the block mapping expired during the read");
   }
 

@@ -3,12 +3,12 @@ package io.curvefs.client.file.volume;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIo;
-import io.curvefs.client.file.WriteBuffer;
-import io.curvefs.client.file.WriteRetry;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.SetAttributes;
@@ -34,7 +34,7 @@ import org.slf4j.LoggerFactory;
  * <p>Lock order: {@link #orderingLock}, which is held during requests and transfers, before the
  * monitor, which is not.
  */
-final class VolumeWriter implements WriteBuffer.DirtyFile {
+final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
   private static final Logger log = LoggerFactory.getLogger(VolumeWriter.class);
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
@@ -52,7 +52,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
   private final VolumeIoContext store;
   private final InodeId inode;
   private final BlockMapCache committed;
-  private final BlockCommit commit;
+  private final VolumeBlockCommitter commit;
   private final VolumeReader reader;
 
   /**
@@ -85,7 +85,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
   private BlockMapCache.@Nullable FileVersion inDoubtBase;
 
   @GuardedBy("this")
-  private final WriteRetry retry;
+  private final DirtyDataRetryPolicy retry;
 
   /** End offset of all data written since the last commit; 0 if there is none. */
   @GuardedBy("this")
@@ -134,11 +134,11 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
 
   VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
     this.reader = reader;
-    this.retry = new WriteRetry(store.nanoTime());
+    this.retry = new DirtyDataRetryPolicy(store.nanoTime());
     this.store = store;
     this.inode = inode;
     this.committed = committed;
-    this.commit = new BlockCommit(store, inode, committed, pending);
+    this.commit = new VolumeBlockCommitter(store, inode, committed, pending);
   }
 
   /**
@@ -180,7 +180,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
     return blocks;
   }
 
-  ReservedBlockPool pool() throws StatusException {
+  ReservedBlockPool pool() throws ErrorCodeException {
     ReservedBlockPool known = pool;
     if (known != null) {
       return known;
@@ -217,7 +217,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
   /** Buffers data and takes over the blocks earmarked for it. */
   synchronized void put(
       long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
-      throws StatusException {
+      throws ErrorCodeException {
     if (failures > failuresSeen) {
       throw FileIo.dataDropped(inode);
     }
@@ -303,9 +303,9 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
    * lost. Callers wait for the session concurrently, outside the lock, so that each detects an
    * outage within its timeout.
    *
-   * @throws StatusException BUSY if there is no session; nothing has changed
+   * @throws ErrorCodeException BUSY if there is no session; nothing has changed
    */
-  void lockInSession() throws StatusException {
+  void lockInSession() throws ErrorCodeException {
     orderingLock.lock();
     while (isDirty() && !store.meta().hasSession()) {
       orderingLock.unlock();
@@ -314,7 +314,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
     }
     try {
       commit.requireNotCancelled();
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       orderingLock.unlock();
       throw e;
     }
@@ -358,7 +358,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
         return;
       } catch (IOException e) {
         boolean expired =
-            e instanceof StatusException refused
+            e instanceof ErrorCodeException refused
                 && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
         if (!expired || sessions == SESSIONS_MAX) {
           backOff();
@@ -391,8 +391,8 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
     } else if (reader.matchesCommitted(sent)) {
       releaseSent(); // the next commit carries only times and attributes
     } else {
-      StatusException unknown =
-          new StatusException(
+      ErrorCodeException unknown =
+          new ErrorCodeException(
               ErrorCode.EIO,
               "a commit got no response, and another mount has changed the file since");
       failed(unknown);
@@ -464,7 +464,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
    * @param cause the error, or null after an internal error
    */
   private synchronized void failed(@Nullable IOException cause) {
-    if (cause == null || WriteRetry.isPermanent(cause)) {
+    if (cause == null || DirtyDataRetryPolicy.isPermanent(cause)) {
       log.error(
           "inode {}: uncommitted data is lost: {}",
           inode,
@@ -534,11 +534,11 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
     }
     store.meta().awaitSession();
     commit.requireNotCancelled();
-    BlockCommit.CommitInput written;
+    VolumeBlockCommitter.CommitInput written;
     synchronized (this) {
       committing = true;
       written =
-          new BlockCommit.CommitInput(
+          new VolumeBlockCommitter.CommitInput(
               pending.all(),
               sentEnd,
               // an explicitly set mtime applies only once all data is committed
@@ -546,7 +546,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
               changed,
               attributes.get());
     }
-    BlockCommit.@Nullable CommitResult done = null;
+    VolumeBlockCommitter.@Nullable CommitResult done = null;
     IOException failure = null;
     try {
       done = commit.run(written, pool());
@@ -602,8 +602,8 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
   }
 
   /**
-   * See {@link BlockCommit#zeroPastEof}. Must be called between {@link #lockInSession} and {@link
-   * #unlock}.
+   * See {@link VolumeBlockCommitter#zeroPastEof}. Must be called between {@link #lockInSession} and
+   * {@link #unlock}.
    */
   long zeroPastEof(BlockMapCache.FileVersion now) throws IOException {
     store.meta().requireLocks(inode);
@@ -621,7 +621,7 @@ final class VolumeWriter implements WriteBuffer.DirtyFile {
     return writtenEnd != 0;
   }
 
-  Attributes withUncommitted(FileIo.AttributeSource source) throws StatusException {
+  Attributes withUncommitted(FileIo.AttributeSource source) throws ErrorCodeException {
     long end;
     Timestamp modified;
     Timestamp lastChange;

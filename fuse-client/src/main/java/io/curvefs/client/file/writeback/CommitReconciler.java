@@ -3,7 +3,7 @@ package io.curvefs.client.file.writeback;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.SliceIdGenerator;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
@@ -25,7 +25,7 @@ final class CommitReconciler {
   @FunctionalInterface
   interface ChunkReader {
     /** Returns the inode and the chunk, if it exists. */
-    ReadReply read(int chunk) throws StatusException;
+    ReadReply read(int chunk) throws ErrorCodeException;
   }
 
   /**
@@ -43,10 +43,10 @@ final class CommitReconciler {
    * Determines the outcome by querying the file's metaserver.
    *
    * @param blocks the blocks in the order they were sent
-   * @throws StatusException ENOENT if the file is gone
+   * @throws ErrorCodeException ENOENT if the file is gone
    */
   static CommitOutcome of(NamespaceClient namespace, InodeId inode, List<PendingBlock> blocks)
-      throws StatusException {
+      throws ErrorCodeException {
     CommitOutcome outcome = of(blocks, chunk -> namespace.meta().chunks(inode, chunk, 1));
     // Always refresh: the file may be gone, and its length has changed if any block is committed.
     namespace.freshAttributes(inode);
@@ -61,7 +61,7 @@ final class CommitReconciler {
    * block was written by an older version; the block is then searched for in its chunk. That search
    * also misses a block that has since been truncated, or overwritten and compacted away.
    */
-  static CommitOutcome of(List<PendingBlock> blocks, ChunkReader source) throws StatusException {
+  static CommitOutcome of(List<PendingBlock> blocks, ChunkReader source) throws ErrorCodeException {
     Map<Integer, List<Extent>> extentsByChunk = new HashMap<>();
     Map<Long, Long> marks = new HashMap<>();
     boolean unmarked = false;
@@ -100,7 +100,7 @@ final class CommitReconciler {
    */
   static Map<PendingBlock, @Nullable PendingBlock> replacements(
       List<PendingBlock> blocks, CommitOutcome outcome, SliceIdGenerator fresh)
-      throws StatusException {
+      throws ErrorCodeException {
     Map<PendingBlock, @Nullable PendingBlock> replacements = new LinkedHashMap<>();
     for (PendingBlock block : blocks.subList(0, outcome.committed())) {
       replacements.put(block, null);

@@ -1,10 +1,10 @@
 package io.curvefs.client.file.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.id.InodeId;
@@ -75,7 +75,7 @@ final class JournalUploadQueue implements AutoCloseable {
   private final PagePool pool;
   private final long budgetBytes;
   private final FallbackBlockReader copies;
-  private final BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload;
+  private final BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload;
   private final WallClock clock;
   private final Duration deadline;
   private final ExponentialBackoff backoffMillis;
@@ -185,7 +185,7 @@ final class JournalUploadQueue implements AutoCloseable {
      *
      * @return the data, with a reference that the caller must release
      */
-    PagedBytes read(BlockId id) throws IOException;
+    PagedBytes read(SliceBlockId id) throws IOException;
   }
 
   /**
@@ -204,7 +204,7 @@ final class JournalUploadQueue implements AutoCloseable {
       PagePool pool,
       long budgetBytes,
       FallbackBlockReader copies,
-      BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
+      BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
       WallClock clock,
       Duration deadline,
       Duration pauseMin,
@@ -303,7 +303,7 @@ final class JournalUploadQueue implements AutoCloseable {
       untrack(item.block);
       return;
     }
-    BlockId id = item.block.id;
+    SliceBlockId id = item.block.id;
     PagedBytes content;
     CompletableFuture<Void> put;
     try {
@@ -330,7 +330,7 @@ final class JournalUploadQueue implements AutoCloseable {
         });
   }
 
-  private PagedBytes read(BlockId id) throws IOException {
+  private PagedBytes read(SliceBlockId id) throws IOException {
     try {
       return PagedBytes.fill(
           pool,
@@ -578,11 +578,11 @@ final class JournalUploadQueue implements AutoCloseable {
     return true;
   }
 
-  WriteBackUsage usage() {
+  WriteBackBacklogStats usage() {
     Journal.JournalUsage usage = journal.usage();
     Duration age = age(usage.oldest());
     synchronized (this) {
-      return new WriteBackUsage(
+      return new WriteBackBacklogStats(
           usage.files(),
           usage.blocks(),
           usage.bytes(),

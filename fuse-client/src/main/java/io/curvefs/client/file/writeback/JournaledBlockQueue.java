@@ -1,8 +1,8 @@
 package io.curvefs.client.file.writeback;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.object.PendingBlocks;
+import io.curvefs.client.file.object.SealedBlockQueue;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.StagedBlocks;
@@ -16,10 +16,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The write-back journal's view of one file's pending blocks. Guarded by the file's lock. */
 final class JournaledBlockQueue {
-  private final PendingBlocks pending;
+  private final SealedBlockQueue pending;
   private final Deque<PendingBlock> queue;
 
-  JournaledBlockQueue(PendingBlocks pending) {
+  JournaledBlockQueue(SealedBlockQueue pending) {
     this.pending = pending;
     this.queue = pending.queue;
   }
@@ -148,9 +148,9 @@ final class JournaledBlockQueue {
    * @param slice a slice id that was never used before
    */
   static PendingBlock renamed(PendingBlock block, long slice) {
-    BlockId newId = new BlockId(slice, 0, block.id.length());
+    SliceBlockId newId = new SliceBlockId(slice, 0, block.id.length());
     List<Extent> newExtents = new ArrayList<>(block.extents.size());
-    int blockStart = block.id.index() * BlockId.BYTES_MAX;
+    int blockStart = block.id.index() * SliceBlockId.BYTES_MAX;
     for (Extent extent : block.extents) {
       newExtents.add(
           extent.toBuilder()

@@ -1,21 +1,21 @@
 package io.curvefs.client.file.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockUploader;
-import io.curvefs.client.file.object.ChunkMap;
 import io.curvefs.client.file.object.CommitPolicy;
 import io.curvefs.client.file.object.DirtyBlock;
+import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.object.WriteState;
+import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.SetAttributes;
@@ -51,15 +51,15 @@ final class JournaledBlockUploader
 
   final ObjectIoContext store;
   final InodeId inode;
-  final WriteState state;
+  final UncommittedFileWrites state;
   final BlockUploader bucket;
-  private final ChunkMap chunks;
+  private final FileExtentCache chunks;
   private final JournalUploadQueue uploads;
   private final Journal journal;
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
 
-  /** The same blocks as {@link WriteState#pending}. */
+  /** The same blocks as {@link UncommittedFileWrites#pending}. */
   @GuardedBy("state")
   final JournaledBlockQueue staged;
 
@@ -95,8 +95,8 @@ final class JournaledBlockUploader
   JournaledBlockUploader(
       ObjectIoContext store,
       InodeId inode,
-      ChunkMap chunks,
-      WriteState state,
+      FileExtentCache chunks,
+      UncommittedFileWrites state,
       JournalUploadQueue uploads,
       Consumer<InodeId> drained) {
     this.store = store;
@@ -267,7 +267,7 @@ final class JournaledBlockUploader
   private void dropIfDeleted() {
     try {
       store.namespace().freshAttributes(inode);
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         onFileDeleted();
       }
@@ -275,13 +275,13 @@ final class JournaledBlockUploader
   }
 
   /** Deletes objects that will never be referenced, in the background. */
-  private void delete(List<BlockId> unwanted) {
+  private void delete(List<SliceBlockId> unwanted) {
     if (!unwanted.isEmpty()) {
       store.background().execute(() -> deleteNow(unwanted));
     }
   }
 
-  private void deleteNow(List<BlockId> unwanted) {
+  private void deleteNow(List<SliceBlockId> unwanted) {
     try {
       store.objects().delete(unwanted.stream().map(store::key).toList());
     } catch (IOException e) {
@@ -380,7 +380,7 @@ final class JournaledBlockUploader
 
   /** Waits until no commit is in flight or in doubt. */
   @GuardedBy("state")
-  void awaitNotCommitting() throws StatusException {
+  void awaitNotCommitting() throws ErrorCodeException {
     long stuckAt = state.stallDeadline();
     long attemptsBefore = state.attemptsFailed();
     while (state.committing || commitInDoubt) {
@@ -486,7 +486,7 @@ final class JournaledBlockUploader
    * objects.
    */
   void dropFromJournal(List<PendingBlock> dropped) {
-    List<BlockId> uploaded;
+    List<SliceBlockId> uploaded;
     long upTo;
     synchronized (state) {
       uploaded = dropped.stream().filter(block -> block.uploaded).map(block -> block.id).toList();
@@ -525,7 +525,8 @@ final class JournaledBlockUploader
    * Returns the uncommitted state, after waiting until an earlier mount's blocks are reconciled.
    */
   @Override
-  public WriteState.@Nullable UncommittedChanges uncommitted() throws StatusException {
+  public UncommittedFileWrites.@Nullable UncommittedChanges uncommitted()
+      throws ErrorCodeException {
     long stuckAt = state.stallDeadline();
     synchronized (state) {
       while (recovering) {
@@ -537,7 +538,7 @@ final class JournaledBlockUploader
 
   @Override
   @GuardedBy("state")
-  public void notCommitted(@Nullable StatusException refused) {
+  public void notCommitted(@Nullable ErrorCodeException refused) {
     commitInDoubt = true;
     if (refused == null) {
       uploads.reconcileLater(this::reconcile); // internal error; do not stay in doubt forever
@@ -545,15 +546,15 @@ final class JournaledBlockUploader
   }
 
   @Override
-  public void onCommitRejected(List<PendingBlock> blocks, StatusException refused)
-      throws StatusException {
+  public void onCommitRejected(List<PendingBlock> blocks, ErrorCodeException refused)
+      throws ErrorCodeException {
     if (blocks.get(0).isWriteThrough()) {
       throw refused;
     }
     handleCommitFailure(refused);
   }
 
-  private void handleCommitFailure(StatusException refused) {
+  private void handleCommitFailure(ErrorCodeException refused) {
     if (refused.errorCode() == ErrorCode.ENOENT) {
       onFileDeleted();
       return;
@@ -605,7 +606,7 @@ final class JournaledBlockUploader
           uploads.add(this, block); // the upload status was lost with the previous mount
         }
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       known = true;
       handleCommitFailure(e);
     } finally {

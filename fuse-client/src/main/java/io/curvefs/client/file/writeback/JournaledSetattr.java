@@ -6,7 +6,7 @@ import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -38,7 +38,7 @@ final class JournaledSetattr {
    * Sends deferred attribute changes now. They are not journaled, so they must not wait for the
    * deferred commit.
    */
-  void sendAttributes() throws StatusException {
+  void sendAttributes() throws ErrorCodeException {
     SetAttributes attributes;
     Timestamp changed;
     synchronized (commits.state) {
@@ -105,7 +105,7 @@ final class JournaledSetattr {
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new StatusException(ErrorCode.EINTR);
+      throw new ErrorCodeException(ErrorCode.EINTR);
     } catch (ExecutionException | TimeoutException e) {
       log.warn(
           "inode {}: cannot record the modification time in the journal: {}",
@@ -124,7 +124,7 @@ final class JournaledSetattr {
    * @return the new attributes, or empty if the caller must drain the file first
    */
   private Optional<Attributes> truncateToZero(
-      SetAttributes.Builder set, FileIo.AttributeSource action) throws StatusException {
+      SetAttributes.Builder set, FileIo.AttributeSource action) throws ErrorCodeException {
     List<PendingBlock> dropped;
     synchronized (commits.state) {
       commits.awaitNotCommitting();

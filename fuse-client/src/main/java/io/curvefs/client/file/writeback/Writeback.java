@@ -1,13 +1,13 @@
 package io.curvefs.client.file.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockSource;
-import io.curvefs.client.file.WriteBackUsage;
+import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockSinkProvider;
-import io.curvefs.client.file.object.ChunkMap;
+import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
-import io.curvefs.client.file.object.WriteState;
+import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.id.InodeId;
@@ -99,7 +99,7 @@ public final class Writeback implements BlockSinkProvider {
    * Returns a source that reads blocks from the journal and falls back to the object store. A block
    * that the journal cannot read may have been uploaded before the previous mount was killed.
    */
-  public static BlockSource source(Journal journal, BlockSource objects) {
+  public static CacheMissBlockLoader source(Journal journal, CacheMissBlockLoader objects) {
     return (id, offset, length, into) -> {
       try {
         if (!journal.read(id, offset, length, into)) {
@@ -116,7 +116,7 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   @Override
-  public BlockSink of(InodeId inode, ChunkMap chunks, WriteState state) {
+  public BlockSink of(InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
     JournaledBlockUploader commits =
         new JournaledBlockUploader(store, inode, chunks, state, uploads, drained);
     List<StagedBlock> blocks;
@@ -136,7 +136,7 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   @Override
-  public Optional<WriteBackUsage> staged() {
+  public Optional<WriteBackBacklogStats> staged() {
     return Optional.of(uploads.usage());
   }
 

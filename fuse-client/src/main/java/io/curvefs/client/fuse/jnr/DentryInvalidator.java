@@ -1,8 +1,8 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.queue.DaemonThreads;
-import io.curvefs.client.vfs.PathResolver;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.vfs.CloseToOpenNameResolver;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Duration;
@@ -13,7 +13,7 @@ import java.util.concurrent.Callable;
  * Removes stale entries from the kernel's dentry cache. The kernel may need the directory's lock,
  * which the waiting request can hold, so the call runs on a separate thread. Thread-safe.
  */
-final class DentryInvalidator implements PathResolver.EntryInvalidator {
+final class DentryInvalidator implements CloseToOpenNameResolver.EntryInvalidator {
   private static final Duration WAIT_MAX = Duration.ofSeconds(1);
 
   private final LibFuse libFuse;
@@ -38,8 +38,8 @@ final class DentryInvalidator implements PathResolver.EntryInvalidator {
   public boolean invalidate(InodeId parent, ByteString name) {
     Callable<Boolean> call = () -> invalidateBlocking(parent, name);
     try {
-      DaemonThreads.await(
-          "the kernel", DaemonThreads.start("fuse-invalidate-entry", call), WAIT_MAX);
+      AbandonableCallRunner.await(
+          "the kernel", AbandonableCallRunner.start("fuse-invalidate-entry", call), WAIT_MAX);
       return true;
     } catch (IOException e) {
       return false; // it completes once the lock is free

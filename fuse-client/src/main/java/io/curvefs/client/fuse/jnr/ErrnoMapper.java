@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -19,7 +19,7 @@ final class ErrnoMapper {
    * @param operation used in the log message
    */
   static int of(FuseCallbackTable.FuseOperation operation, Throwable failure) {
-    if (failure instanceof StatusException refused) {
+    if (failure instanceof ErrorCodeException refused) {
       if (refused.errorCode() == ErrorCode.EIO || !refused.errorCode().isErrno()) {
         log.error("{}: {}", operation, refused.getMessage());
         return ErrorCode.EIO.code();

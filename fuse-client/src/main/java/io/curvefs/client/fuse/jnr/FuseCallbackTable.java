@@ -47,7 +47,7 @@ final class FuseCallbackTable {
     GETXATTR(26, RequestTarget.NAMED_INODE),
     LISTXATTR(27, RequestTarget.NAMED_INODE),
     REMOVEXATTR(28, RequestTarget.NAMED_INODE),
-    COPY_FILE_RANGE(29), // uses the slot of access; see OpcodeShim
+    COPY_FILE_RANGE(29), // uses the slot of access; see FuseOpcodeTranslator
     CREATE(30),
     GETLK(31),
     SETLK(32),
@@ -119,7 +119,7 @@ final class FuseCallbackTable {
 
   private final long address = NativeMemory.allocate(BYTES);
   private final FuseRequestRunner requests;
-  private final @Nullable AccessTrace trace;
+  private final @Nullable AccessLoggingFuseCallbacks trace;
   private final Map<FuseOperation, NativeCallback> callbacks = new EnumMap<>(FuseOperation.class);
 
   /**
@@ -133,7 +133,7 @@ final class FuseCallbackTable {
    *
    * @param trace records each call; null disables tracing
    */
-  FuseCallbackTable(FuseRequestRunner requests, @Nullable AccessTrace trace) {
+  FuseCallbackTable(FuseRequestRunner requests, @Nullable AccessLoggingFuseCallbacks trace) {
     this.requests = requests;
     this.trace = trace;
   }

@@ -1,13 +1,13 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.page.PagedRange;
+import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
@@ -60,8 +60,8 @@ final class FuseOperations {
   private final PageInvalidator pages;
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
-  private final OpcodeShim opcodeShim;
-  private final RecentReads recentReads = new RecentReads();
+  private final FuseOpcodeTranslator opcodeShim;
+  private final ReadWriteRaceDetector recentReads = new ReadWriteRaceDetector();
 
   /** Invalidates the kernel's cached attributes of an inode. */
   @FunctionalInterface
@@ -87,7 +87,7 @@ final class FuseOperations {
       PageInvalidator pages,
       boolean noOpen,
       @Nullable PassthroughFiles passthroughFiles,
-      OpcodeShim opcodeShim) {
+      FuseOpcodeTranslator opcodeShim) {
     this.vfs = vfs;
     this.replies = replies;
     this.metrics = metrics;
@@ -150,7 +150,7 @@ final class FuseOperations {
           isDots
               ? vfs.lookupDots(directory, name.equals(DOT_DOT))
               : vfs.paths().lookup(directory, name, replies.callerThread(request));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
@@ -250,7 +250,7 @@ final class FuseOperations {
       case 0 -> vfs.renames().rename(from, source, to, target);
       case NO_REPLACE -> vfs.renames().renameNoReplace(from, source, to, target);
       case EXCHANGE -> vfs.renames().exchange(from, source, to, target);
-      default -> throw new StatusException(ErrorCode.EINVAL);
+      default -> throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     vfs.paths().renamed(from, source, to, target, opcodeShim.renameFlags() == EXCHANGE);
     replies.done(request);
@@ -272,7 +272,7 @@ final class FuseOperations {
    * Returns the current attributes. Stale pages are invalidated before the caller can see the new
    * attributes.
    */
-  private Attributes attributes(InodeId inode) throws StatusException {
+  private Attributes attributes(InodeId inode) throws ErrorCodeException {
     Attributes found = vfs.attributes(inode);
     if (noOpen) {
       pages.await();
@@ -312,14 +312,14 @@ final class FuseOperations {
               requests.inode(parent),
               FuseRequestRunner.name(nameAddress),
               StatLayout.permissions((int) mode));
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EEXIST || (FuseReplies.flags(fileInfo) & EXCLUSIVE) != 0) {
         throw e;
       }
       // Another host created the file first: ESTALE makes the kernel repeat the lookup and open the
       // existing file.
       vfs.invalidateName(requests.inode(parent), FuseRequestRunner.name(nameAddress));
-      throw new StatusException(ErrorCode.ESTALE);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     long handle = opened.handle();
     boolean delivered = false;
@@ -383,7 +383,7 @@ final class FuseOperations {
     if (!isDirect(fileInfo)) {
       recentReads.add(opcodeShim.uniqueId(), inode, offset, size);
     }
-    try (PagedRange cached =
+    try (PagedBytesRange cached =
         noOpen ? null : vfs.borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
       if (cached != null) {
         metrics.read(cached.length());

@@ -3,7 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -364,9 +364,9 @@ final class FuseReplies {
    * Returns the caller's identity including its supplementary groups, which are looked up on
    * demand.
    */
-  ControlAttributes.CallerCredentials credentials(long request) {
+  ControlXattrs.CallerCredentials credentials(long request) {
     CallerIdentity caller = caller(request);
-    return new ControlAttributes.CallerCredentials() {
+    return new ControlXattrs.CallerCredentials() {
       @Override
       public int uid() {
         return caller.uid();

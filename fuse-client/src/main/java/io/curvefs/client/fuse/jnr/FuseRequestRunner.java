@@ -5,7 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
-import io.curvefs.client.vfs.PathResolver;
+import io.curvefs.client.vfs.CloseToOpenNameResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -26,13 +26,13 @@ final class FuseRequestRunner {
   private final FuseReplies replies;
   private final FuseMetrics metrics;
 
-  private final PathResolver paths;
+  private final CloseToOpenNameResolver paths;
 
   /** Threads that got ESTALE and may be retrying: Linux retries a system call only once. */
   private final Cache<Integer, Boolean> retrying =
       Caffeine.newBuilder()
           .maximumSize(RETRYING_MAX)
-          .expireAfterWrite(PathResolver.RETRY_PERIOD)
+          .expireAfterWrite(CloseToOpenNameResolver.RETRY_PERIOD)
           .executor(Runnable::run)
           .build();
 

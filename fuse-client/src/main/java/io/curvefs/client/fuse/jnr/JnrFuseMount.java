@@ -1,6 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
@@ -54,8 +54,8 @@ public final class JnrFuseMount {
   private final FuseCallbackTable callbacks;
   private final long channel;
   private final long session;
-  private final RequestLoop loop;
-  private final RequestThreads threads;
+  private final FuseRequestLoop loop;
+  private final FuseRequestThreadPool threads;
   private final PageInvalidator pages;
 
   /**
@@ -73,8 +73,10 @@ public final class JnrFuseMount {
       @Nullable AccessLog accessLog)
       throws IOException {
     this.libFuse = load();
-    AccessTrace trace =
-        accessLog == null ? null : new AccessTrace(accessLog, libFuse, InstantSource.system());
+    AccessLoggingFuseCallbacks trace =
+        accessLog == null
+            ? null
+            : new AccessLoggingFuseCallbacks(accessLog, libFuse, InstantSource.system());
 
     FuseMetrics metrics = new FuseMetrics(registry);
     this.replies =
@@ -109,23 +111,23 @@ public final class JnrFuseMount {
                 invalidateAttributes(
                     inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value()));
 
-    OpcodeShim newer = new OpcodeShim();
+    FuseOpcodeTranslator newer = new FuseOpcodeTranslator();
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
             ? null
             : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics);
-    InFlightRequests inFlight =
-        new InFlightRequests(FatalSignals::isKilled, this::interrupt, System::nanoTime);
+    InFlightFuseRequests inFlight =
+        new InFlightFuseRequests(FatalSignalDetector::isKilled, this::interrupt, System::nanoTime);
     this.threads =
-        new RequestThreads(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
+        new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
       vfs.locks().setPageInvalidator(inode -> dropPages(inode.value()));
-      new LockOperations(vfs.locks(), replies, inFlight).install(callbacks);
+      new FuseLockCallbacks(vfs.locks(), replies, inFlight).install(callbacks);
     }
-    new FileRangeOperations(vfs, replies, requests, newer).install(callbacks);
-    new XattrOperations(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
+    new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
+    new FuseXattrHandlers(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
     new FuseOperations(
             vfs,
             replies,
@@ -145,7 +147,7 @@ public final class JnrFuseMount {
           "libfuse rejected the mount options " + options.more() + ": see its error above");
     }
     libFuse.fuse_session_add_chan(session, channel);
-    this.loop = new RequestLoop(libFuse, session, channel, newer, inFlight);
+    this.loop = new FuseRequestLoop(libFuse, session, channel, newer, inFlight);
     handshake(options, localFiles);
     threads.start();
   }
@@ -224,11 +226,11 @@ public final class JnrFuseMount {
   private static void checkPassthrough(List<Path> directories, PassthroughFiles localFiles)
       throws IOException {
     try {
-      DaemonThreads.await(
+      AbandonableCallRunner.await(
           "one of " + directories,
-          DaemonThreads.start("passthrough-check", () -> checkAny(directories, localFiles)),
-          DaemonThreads.RESPONSE_TIMEOUT);
-    } catch (DaemonThreads.WorkTimeoutException e) {
+          AbandonableCallRunner.start("passthrough-check", () -> checkAny(directories, localFiles)),
+          AbandonableCallRunner.RESPONSE_TIMEOUT);
+    } catch (AbandonableCallRunner.WorkTimeoutException e) {
       log.warn("cannot check whether FUSE passthrough works: {}", e.getMessage());
     }
   }
@@ -254,7 +256,7 @@ public final class JnrFuseMount {
     return false;
   }
 
-  private RequestThreads.ExitReason serve() {
+  private FuseRequestThreadPool.ExitReason serve() {
     try {
       return loop.run(threads);
     } finally {

@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cache.LocalFileCopy;
+import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
@@ -101,7 +101,7 @@ final class PassthroughFiles {
    * @param local supplies a local file with exactly the inode's content, or null
    * @return the kernel's backing file id, or 0 if this process serves the reads
    */
-  int open(long inode, Supplier<@Nullable LocalFileCopy> local) {
+  int open(long inode, Supplier<@Nullable CachedPlainFile> local) {
     // Register outside the map's lock, which opens of other files share: this may need an RPC or
     // block on a hung disk.
     int first = inodes.containsKey(inode) ? 0 : register(local.get());
@@ -140,7 +140,7 @@ final class PassthroughFiles {
    * Registers the local copy as a backing file. Returns 0 if there is no copy, or it has since been
    * deleted or replaced.
    */
-  private int register(@Nullable LocalFileCopy copy) {
+  private int register(@Nullable CachedPlainFile copy) {
     if (copy == null) {
       return 0;
     }

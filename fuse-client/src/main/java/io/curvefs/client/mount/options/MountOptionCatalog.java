@@ -15,39 +15,39 @@ final class MountOptionCatalog {
 
   private static final OptionSection MOUNTING = new OptionSection("Mounting and access");
 
-  static final MountOption<Boolean> READ_ONLY = MOUNTING.toggle("ro", "read-only");
-  static final MountOption<String> SUBDIR =
+  static final MountOptionDefinition<Boolean> READ_ONLY = MOUNTING.toggle("ro", "read-only");
+  static final MountOptionDefinition<String> SUBDIR =
       MOUNTING.add("subdir", OptionSyntax.TREE, "/", "mount this subdirectory as the root");
-  static final MountOption<Path> TOKEN_FILE =
+  static final MountOptionDefinition<Path> TOKEN_FILE =
       MOUNTING.add(
           "token_file",
           OptionSyntax.FILE,
           "none",
           "file with the authentication token, read again if the token is rejected; without"
               + " this option, $CURVEFS_TOKEN is used, then the host's token files");
-  static final MountOption<Boolean> ALLOW_OTHER =
+  static final MountOptionDefinition<Boolean> ALLOW_OTHER =
       MOUNTING.add(
           "allow_other",
           OptionSyntax.SWITCH,
           "root: on, else off",
           "allow other users to access the mount");
-  static final MountOption<Boolean> NO_ALLOW_OTHER =
+  static final MountOptionDefinition<Boolean> NO_ALLOW_OTHER =
       MOUNTING.add(
           "noallow_other",
           OptionSyntax.SWITCH,
           "root: off, else on",
           "deny other users access to the mount");
-  static final MountOption<Boolean> LOCAL_LOCKS =
+  static final MountOptionDefinition<Boolean> LOCAL_LOCKS =
       MOUNTING.toggle(
           "local_locks",
           "flock and fcntl locks apply to this host only and need no metaserver request;"
               + " no_open implies this");
-  static final MountOption<Boolean> NO_ACL =
+  static final MountOptionDefinition<Boolean> NO_ACL =
       MOUNTING.toggle(
           "noacl",
           "disable POSIX ACLs: none is shown, set or enforced, which saves the kernel an"
               + " ACL request for each file that another user owns");
-  static final MountOption<Duration> MOUNT_WAIT =
+  static final MountOptionDefinition<Duration> MOUNT_WAIT =
       MOUNTING.add(
           "mount_wait",
           OptionSyntax.SECONDS,
@@ -57,68 +57,68 @@ final class MountOptionCatalog {
 
   private static final OptionSection CACHES = new OptionSection("Data caches");
 
-  static final MountOption<List<Path>> CACHE_DIR =
+  static final MountOptionDefinition<List<Path>> CACHE_DIR =
       CACHES.add(
           "cache_dir",
           OptionSyntax.DIRECTORIES,
           "root: /var/cache/curvefs, else ~/.cache/curvefs",
           "directories of the disk cache; created if missing; must be outside the mount");
-  static final MountOption<Long> CACHE_SIZE =
+  static final MountOptionDefinition<Long> CACHE_SIZE =
       CACHES.add(
           "cache_size",
           OptionSyntax.SIZE,
           "10G",
           "size limit of the disk cache across all directories; 0 disables the disk cache");
-  static final MountOption<Integer> CACHE_FILES =
+  static final MountOptionDefinition<Integer> CACHE_FILES =
       CACHES.add(
           "cache_files",
           OptionSyntax.COUNT,
           "adaptive: cache_size / 64K, at least 1000000",
           "maximum number of blocks (up to 4 MiB each) in the disk cache across all directories",
           "1");
-  static final MountOption<MinFreeSpace> CACHE_FREE =
+  static final MountOptionDefinition<MinFreeSpace> CACHE_FREE =
       CACHES.add(
           "cache_free", OptionSyntax.FREE_SPACE, "10%", "free space to keep on each cache disk");
-  static final MountOption<Boolean> CACHE_POPULATE =
+  static final MountOptionDefinition<Boolean> CACHE_POPULATE =
       CACHES.add(
           "cache_populate",
           OptionSyntax.POPULATE,
           "all",
           "data to store in the disk cache: only data that is read (read), or also written"
               + " data (all)");
-  static final MountOption<Boolean> CACHE_DUPLICATES =
+  static final MountOptionDefinition<Boolean> CACHE_DUPLICATES =
       CACHES.toggle(
           "cache_duplicates",
           "keep blocks in the disk cache even if a memcached server on this host holds them");
-  static final MountOption<Boolean> PASSTHROUGH =
+  static final MountOptionDefinition<Boolean> PASSTHROUGH =
       CACHES.toggle(
           "passthrough",
           "FUSE passthrough: the kernel reads fully cached files directly from the disk"
               + " cache, without verifying checksums; requires ro, root and Linux 6.9 or later");
-  static final MountOption<Long> MEMORY_BUDGET =
+  static final MountOptionDefinition<Long> MEMORY_BUDGET =
       CACHES.add(
           "memory_budget",
           OptionSyntax.SIZE,
           "an eighth of the memory",
           "buffer memory for reads, writes and warmups together; taken on demand and returned when idle",
           "128M");
-  static final MountOption<Long> MEMORY_CACHE =
+  static final MountOptionDefinition<Long> MEMORY_CACHE =
       CACHES.add(
           "memory_cache",
           OptionSyntax.SIZE,
           "half of memory_budget",
           "limit of read-ahead and of cached blocks in memory",
           "16M");
-  static final MountOption<Long> READ_AHEAD =
+  static final MountOptionDefinition<Long> READ_AHEAD =
       CACHES.add(
           "read_ahead",
           OptionSyntax.SIZE,
           "adaptive; volumes: 32M",
           "limit of the read-ahead of one stream; 0 turns it off, also for small files that are read in order");
-  static final MountOption<Boolean> NO_MEMCACHED =
+  static final MountOptionDefinition<Boolean> NO_MEMCACHED =
       CACHES.toggle(
           "nomemcached", "do not use the memcached cluster that the file system is bound to");
-  static final MountOption<Boolean> MEMCACHED_POPULATE =
+  static final MountOptionDefinition<Boolean> MEMCACHED_POPULATE =
       CACHES.add(
           "memcached_populate",
           OptionSyntax.POPULATE,
@@ -127,43 +127,43 @@ final class MountOptionCatalog {
 
   private static final OptionSection METADATA = new OptionSection("Metadata caches");
 
-  static final MountOption<Duration> ATTR_TIMEOUT =
+  static final MountOptionDefinition<Duration> ATTR_TIMEOUT =
       METADATA.add(
           "attr_timeout",
           OptionSyntax.SECONDS,
           text(MetaOptions.DEFAULTS.attributeTimeout()),
           "how long file attributes are cached");
-  static final MountOption<Duration> ENTRY_TIMEOUT =
+  static final MountOptionDefinition<Duration> ENTRY_TIMEOUT =
       METADATA.add(
           "entry_timeout",
           OptionSyntax.SECONDS,
           text(MetaOptions.DEFAULTS.entryTimeout()),
           "how long directory entries are cached");
-  static final MountOption<Duration> NEGATIVE_TIMEOUT =
+  static final MountOptionDefinition<Duration> NEGATIVE_TIMEOUT =
       METADATA.add(
           "negative_timeout",
           OptionSyntax.SECONDS,
           text(MetaOptions.DEFAULTS.negativeTimeout()),
           "how long failed lookups (negative entries) are cached");
-  static final MountOption<Duration> OPEN_CACHE =
+  static final MountOptionDefinition<Duration> OPEN_CACHE =
       METADATA.add(
           "open_cache",
           OptionSyntax.SECONDS,
           text(MetaOptions.DEFAULTS.openCache()),
           "how long an open for reading may use cached metadata without revalidating it; 0 gives"
               + " close-to-open consistency");
-  static final MountOption<Boolean> NO_LEASES =
+  static final MountOptionDefinition<Boolean> NO_LEASES =
       METADATA.toggle(
           "noleases",
           "disable metadata leases; revalidate when attr_timeout or entry_timeout expires");
-  static final MountOption<Integer> KNOWN_FILES =
+  static final MountOptionDefinition<Integer> KNOWN_FILES =
       METADATA.add(
           "known_files",
           OptionSyntax.COUNT,
           "1/32 of the memory, at least 1500000",
           "number of files that stay in the metadata cache; each takes about 200 bytes of heap",
           "1");
-  static final MountOption<Boolean> NO_OPEN =
+  static final MountOptionDefinition<Boolean> NO_OPEN =
       METADATA.toggle(
           "no_open",
           "the kernel opens and closes files without a request to the mount; changes by"
@@ -172,32 +172,32 @@ final class MountOptionCatalog {
 
   private static final OptionSection WRITING = new OptionSection("Writing");
 
-  static final MountOption<Long> WRITE_BUFFER =
+  static final MountOptionDefinition<Long> WRITE_BUFFER =
       WRITING.add(
           "write_buffer",
           OptionSyntax.SIZE,
           "a quarter of memory_budget",
           "limit of dirty data, which is written but not yet in the object store",
           "16M");
-  static final MountOption<Boolean> WRITEBACK =
+  static final MountOptionDefinition<Boolean> WRITEBACK =
       WRITING.toggle(
           "writeback",
           "close and fsync return once the data is in a local journal; until it is"
               + " uploaded, this host has the only copy");
-  static final MountOption<Path> WRITEBACK_DIR =
+  static final MountOptionDefinition<Path> WRITEBACK_DIR =
       WRITING.add(
           "writeback_dir",
           OptionSyntax.DIRECTORY,
           "writeback in the first cache_dir",
           "directory of the write-back journal");
-  static final MountOption<Long> WRITEBACK_SIZE =
+  static final MountOptionDefinition<Long> WRITEBACK_SIZE =
       WRITING.add(
           "writeback_size",
           OptionSyntax.SIZE,
           "4G",
           "size limit of the journal; when it is full, writes wait for the object store",
           "64M"); // several segments, each of at least one block
-  static final MountOption<Duration> WRITEBACK_DEADLINE =
+  static final MountOptionDefinition<Duration> WRITEBACK_DEADLINE =
       WRITING.add(
           "writeback_deadline",
           OptionSyntax.SECONDS,
@@ -209,21 +209,21 @@ final class MountOptionCatalog {
 
   private static final OptionSection RUNNING = new OptionSection("Running");
 
-  static final MountOption<Duration> META_TIMEOUT =
+  static final MountOptionDefinition<Duration> META_TIMEOUT =
       RUNNING.add(
           "meta_timeout",
           OptionSyntax.SECONDS,
           OUTAGE_SECONDS,
           "how long a request waits for the metaservers before it fails with EIO",
           "1");
-  static final MountOption<Duration> S3_TIMEOUT =
+  static final MountOptionDefinition<Duration> S3_TIMEOUT =
       RUNNING.add(
           "s3_timeout",
           OptionSyntax.SECONDS,
           OUTAGE_SECONDS,
           "how long a request waits for the object store before it fails with EIO; a slow upload that"
               + " makes progress may take five times as long");
-  static final MountOption<Integer> THREADS =
+  static final MountOptionDefinition<Integer> THREADS =
       RUNNING.add(
           "threads",
           OptionSyntax.COUNT,
@@ -233,20 +233,20 @@ final class MountOptionCatalog {
           "1");
 
   /** Handled by {@code mount.curvefs}. */
-  static final MountOption<Path> LOG_FILE =
+  static final MountOptionDefinition<Path> LOG_FILE =
       RUNNING.add(
           "log_file",
           OptionSyntax.FILE,
           "root: in /var/log/curvefs, else in ~/.cache/curvefs/log",
           "log file of the mount process");
 
-  static final MountOption<Path> ACCESS_LOG =
+  static final MountOptionDefinition<Path> ACCESS_LOG =
       RUNNING.add(
           "access_log",
           OptionSyntax.FILE,
           "none",
           "log one line per request, for 'curvefs profile'; rotated at 300M, keeping one old file");
-  static final MountOption<HostPort> METRICS =
+  static final MountOptionDefinition<HostPort> METRICS =
       RUNNING.add(
           "metrics",
           OptionSyntax.ADDRESS,
@@ -256,23 +256,24 @@ final class MountOptionCatalog {
   static final List<OptionSection> SECTIONS = List.of(MOUNTING, CACHES, METADATA, WRITING, RUNNING);
 
   /** A group of related options, in the order in which they are declared above. */
-  record OptionSection(String title, List<MountOption<?>> options) {
+  record OptionSection(String title, List<MountOptionDefinition<?>> options) {
     private OptionSection(String title) {
       this(title, new ArrayList<>());
     }
 
-    private MountOption<Boolean> toggle(String name, String help) {
+    private MountOptionDefinition<Boolean> toggle(String name, String help) {
       return add(name, OptionSyntax.SWITCH, "off", help);
     }
 
-    private <T> MountOption<T> add(
+    private <T> MountOptionDefinition<T> add(
         String name, OptionSyntax<T> form, String defaultText, String help) {
       return add(name, form, defaultText, help, "");
     }
 
-    private <T> MountOption<T> add(
+    private <T> MountOptionDefinition<T> add(
         String name, OptionSyntax<T> form, String defaultText, String help, String minimumText) {
-      MountOption<T> option = new MountOption<>(name, form, defaultText, minimumText, help);
+      MountOptionDefinition<T> option =
+          new MountOptionDefinition<>(name, form, defaultText, minimumText, help);
       options.add(option);
       return option;
     }

@@ -177,15 +177,15 @@ public record MountOptions(
     return options;
   }
 
-  private static long sizeOrAuto(MountOption<Long> option, Map<String, String> given) {
+  private static long sizeOrAuto(MountOptionDefinition<Long> option, Map<String, String> given) {
     return option.isSetIn(given) ? option.valueIn(given) : AUTO;
   }
 
-  private static boolean isTooSmall(long bytes, MountOption<Long> option) {
+  private static boolean isTooSmall(long bytes, MountOptionDefinition<Long> option) {
     return bytes != AUTO && bytes < option.minimumValue();
   }
 
-  static boolean isOn(MountOption<Boolean> option, Map<String, String> given) {
+  static boolean isOn(MountOptionDefinition<Boolean> option, Map<String, String> given) {
     return option.isSetIn(given) && option.valueIn(given);
   }
 

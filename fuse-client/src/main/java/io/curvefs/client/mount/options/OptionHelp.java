@@ -20,7 +20,7 @@ public final class OptionHelp {
     for (MountOptionCatalog.OptionSection section : MountOptionCatalog.SECTIONS) {
       lines.add("");
       lines.add(section.title() + ":");
-      for (MountOption<?> option : section.options()) {
+      for (MountOptionDefinition<?> option : section.options()) {
         add(lines, USAGE.formatted(option.usage()), option.help() + " " + defaultNote(option));
         if (!option.form().description().isEmpty()) {
           forms.add(option.form().placeholder() + ": " + option.form().description());
@@ -36,7 +36,7 @@ public final class OptionHelp {
     return lines;
   }
 
-  private static String defaultNote(MountOption<?> option) {
+  private static String defaultNote(MountOptionDefinition<?> option) {
     String least = option.minimumText().isEmpty() ? "" : "; at least " + option.minimumText();
     return "(" + option.defaultText() + least + ")";
   }

@@ -16,13 +16,13 @@ public final class OptionWarnings {
   /** The maximum size of a block in the disk cache. */
   private static final long BLOCK_BYTES_MAX = 4L << 20;
 
-  private static final List<MountOption<?>> SIZES =
+  private static final List<MountOptionDefinition<?>> SIZES =
       List.of(
           MountOptionCatalog.CACHE_SIZE,
           MountOptionCatalog.CACHE_FREE,
           MountOptionCatalog.READ_AHEAD);
 
-  private static final List<MountOption<?>> MEMORY =
+  private static final List<MountOptionDefinition<?>> MEMORY =
       List.of(
           MountOptionCatalog.MEMORY_BUDGET,
           MountOptionCatalog.MEMORY_CACHE,
@@ -30,10 +30,10 @@ public final class OptionWarnings {
           MountOptionCatalog.KNOWN_FILES,
           MountOptionCatalog.CACHE_FILES);
 
-  private static final List<MountOption<?>> WRITEBACK_ONLY =
+  private static final List<MountOptionDefinition<?>> WRITEBACK_ONLY =
       List.of(MountOptionCatalog.WRITEBACK_SIZE, MountOptionCatalog.WRITEBACK_DEADLINE);
 
-  private static final List<MountOption<?>> BUCKETS_ONLY =
+  private static final List<MountOptionDefinition<?>> BUCKETS_ONLY =
       List.of(
           MountOptionCatalog.CACHE_SIZE,
           MountOptionCatalog.CACHE_FILES,
@@ -53,7 +53,7 @@ public final class OptionWarnings {
   public static List<String> of(MountOptions options, long heapBytes, long memoryBytes) {
     Map<String, String> given = options.given();
     List<String> warnings = new ArrayList<>();
-    for (MountOption<?> option : SIZES) {
+    for (MountOptionDefinition<?> option : SIZES) {
       String name = option.name();
       String value = given.getOrDefault(name, "%");
       long bytes = value.endsWith("%") ? 0 : ByteSize.parse(name, value);
@@ -103,9 +103,9 @@ public final class OptionWarnings {
   private static void addIneffective(
       List<String> warnings,
       Map<String, String> given,
-      List<MountOption<?>> options,
+      List<MountOptionDefinition<?>> options,
       String where) {
-    for (MountOption<?> option : options) {
+    for (MountOptionDefinition<?> option : options) {
       if (option.isSetIn(given)) {
         warnings.add("option " + option.name() + " has no effect " + where);
       }

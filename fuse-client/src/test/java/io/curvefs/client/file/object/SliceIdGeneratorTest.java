@@ -2,7 +2,7 @@ package io.curvefs.client.file.object;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import java.util.HashSet;
@@ -13,7 +13,7 @@ class SliceIdGeneratorTest {
   private static final SessionId SESSION = new SessionId(9);
   private static final long MICROS = 1_790_000_000_000_000L;
 
-  private static Set<SliceId> some(long first) throws StatusException {
+  private static Set<SliceId> some(long first) throws ErrorCodeException {
     SliceIdGenerator ids = new SliceIdGenerator(() -> SESSION, first);
     Set<SliceId> some = new HashSet<>();
     for (int i = 0; i < 1_000; i++) {
@@ -23,12 +23,12 @@ class SliceIdGeneratorTest {
   }
 
   @Test
-  void a_session_whose_number_comes_again_a_second_later_makes_others() throws StatusException {
+  void a_session_whose_number_comes_again_a_second_later_makes_others() throws ErrorCodeException {
     assertThat(some(MICROS)).doesNotContainAnyElementsOf(some(MICROS + 1_000_000));
   }
 
   @Test
-  void all_are_of_the_session_wherever_the_counter_begins() throws StatusException {
+  void all_are_of_the_session_wherever_the_counter_begins() throws ErrorCodeException {
     assertThat(some(0xFFFF_FFFFL - 500)).allMatch(id -> id.value() >>> 32 == SESSION.value());
   }
 }

@@ -2,8 +2,8 @@ package io.curvefs.client.file.object;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
@@ -11,14 +11,15 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class WholeFileCacherTest {
-  private static final WholeFileId FILE = new WholeFileId(7, 3, 2L * ChunkLayout.CHUNK_BYTES);
+  private static final FileContentVersionId FILE =
+      new FileContentVersionId(7, 3, 2L * ChunkLayout.CHUNK_BYTES);
 
   private final List<Runnable> background = new ArrayList<>();
   private final List<Long> offsets = new ArrayList<>();
   private final WholeFileCacher files =
       new WholeFileCacher(
           (file, offset, blocks) -> {
-            assertThat(blocks.stream().mapToLong(BlockId::length).sum())
+            assertThat(blocks.stream().mapToLong(SliceBlockId::length).sum())
                 .isEqualTo(ChunkLayout.CHUNK_BYTES);
             return offsets.add(offset);
           },
@@ -55,7 +56,7 @@ class WholeFileCacherTest {
   @Test
   void no_more_files_wait_than_memory_is_for() {
     for (int i = 0; i < WholeFileCacher.WAITING_MAX + 100; i++) {
-      files.keep(new WholeFileId(i, 1, FILE.length()), (version, index) -> chunk(index));
+      files.keep(new FileContentVersionId(i, 1, FILE.length()), (version, index) -> chunk(index));
     }
     assertThat(background).hasSize(WholeFileCacher.WAITING_MAX);
   }

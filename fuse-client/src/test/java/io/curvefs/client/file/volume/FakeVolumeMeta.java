@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.BlockExtent;
@@ -225,13 +225,13 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   @Override
   public synchronized BlockGrant reserve(
       InodeId inode, String poolSet, int wanted, int wantedMin, long behind)
-      throws StatusException {
+      throws ErrorCodeException {
     requests.add("RESERVE");
     whileReserving.run();
     awaitSession();
     int count = (int) Math.min(scarce ? wantedMin : wanted, last - next + 1);
     if (count < wantedMin) {
-      throw new StatusException(
+      throw new ErrorCodeException(
           rests ? ErrorCode.SPACE_RESTS : closes ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC);
     }
     if (count == 0) {
@@ -249,16 +249,16 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
 
   @Override
   public BlockGrant reserveSpare(InodeId inode, String poolSet, long behind)
-      throws StatusException {
+      throws ErrorCodeException {
     return reserve(inode, poolSet, 1, 1, behind);
   }
 
   @Override
   public synchronized BlockGrant reserveToMove(
-      InodeId inode, int wanted, int rangesMax, long behind) throws StatusException {
+      InodeId inode, int wanted, int rangesMax, long behind) throws ErrorCodeException {
     movedBehind = behind;
     if (open) {
-      throw new StatusException(ErrorCode.EBUSY);
+      throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     return reserve(inode, "default", wanted, wanted, behind);
   }
@@ -286,35 +286,35 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   @Override
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId owner)
-      throws StatusException {
+      throws ErrorCodeException {
     if (commit.getMoved()) {
       beforeMoved.run();
     }
     beforeChange.run();
     Attributes after = committed(commit, owner);
     if (losesAnswers) {
-      throw new StatusException(ErrorCode.TIMED_OUT);
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT);
     }
     return after;
   }
 
   private synchronized Attributes committed(CommitBlocks.Builder commit, @Nullable SessionId owner)
-      throws StatusException {
+      throws ErrorCodeException {
     requests.add("COMMIT");
     InodeId inode = new InodeId(commit.getInode());
     Inode.Builder file = inodes.get(inode);
     if (owner != null && !owner.equals(session)) {
-      throw new StatusException(ErrorCode.EIO);
+      throw new ErrorCodeException(ErrorCode.EIO);
     }
     if (commit.hasBasedOn() && commit.getBasedOn() != file.getDataVersion()) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     for (ChunkBlocks chunk : commit.getChunksList()) {
       for (BlockExtent extent : chunk.getBlocksList()) {
         for (long at = extent.getAddress(); at < extent.getAddress() + extent.getCount(); at++) {
           Reservation held = reserved.remove(at);
           if (held == null || !held.session.equals(session)) {
-            throw new StatusException(ErrorCode.NOT_RESERVED);
+            throw new ErrorCodeException(ErrorCode.NOT_RESERVED);
           }
         }
         blocks
@@ -334,18 +334,18 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   @Override
   public Attributes punchHole(
       InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
-      throws StatusException {
+      throws ErrorCodeException {
     beforeChange.run();
     return punched(inode, first, count, basedOn);
   }
 
   private synchronized Attributes punched(
       InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
-      throws StatusException {
+      throws ErrorCodeException {
     requests.add("PUNCH");
     Inode.Builder file = inodes.get(inode);
     if (basedOn != null && basedOn.dataVersion() != file.getDataVersion()) {
-      throw new StatusException(ErrorCode.CHANGED);
+      throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     blocks.get(inode).remove(first, first + count);
     return Attributes.of(file.setDataVersion(file.getDataVersion() + 1).build());
@@ -362,19 +362,19 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   @Override
-  public void awaitSession() throws StatusException {
+  public void awaitSession() throws ErrorCodeException {
     CountDownLatch until = answer;
     if (silent && until != null) {
       waiting.incrementAndGet();
       try {
         until.await();
       } catch (InterruptedException e) {
-        throw new StatusException(ErrorCode.EINTR);
+        throw new ErrorCodeException(ErrorCode.EINTR);
       }
       waiting.decrementAndGet();
     }
     if (silent) {
-      throw new StatusException(ErrorCode.BUSY);
+      throw new ErrorCodeException(ErrorCode.BUSY);
     }
   }
 

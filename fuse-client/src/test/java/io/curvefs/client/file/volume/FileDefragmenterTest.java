@@ -8,7 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.volume.FileDefragmenter.ChunkMoveResult;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.io.IOException;
@@ -197,7 +197,7 @@ class FileDefragmenterTest {
     assertThat(move()).isEqualTo(ChunkMoveResult.DONE);
     assertThatThrownBy(on.file::flush)
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
   }
 
   @Test

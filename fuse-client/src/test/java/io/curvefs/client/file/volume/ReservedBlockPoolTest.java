@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -30,19 +30,19 @@ class ReservedBlockPoolTest {
         meta, 2, "default", VolumeFixture.QUARANTINE, on.background, shortage, on.nanos::get);
   }
 
-  private static int promise(ReservedBlockPool from, int count) throws StatusException {
+  private static int promise(ReservedBlockPool from, int count) throws ErrorCodeException {
     return from.earmark(INODE, count, count, 0);
   }
 
   @Test
-  void what_was_promised_is_there_to_be_taken() throws StatusException {
+  void what_was_promised_is_there_to_be_taken() throws ErrorCodeException {
     promise(pool, 10);
     ReservedBlockPool.ReservedRanges taken = pool.take(10, 0);
     assertThat(taken.ranges().stream().mapToInt(range -> range.count()).sum()).isEqualTo(10);
   }
 
   @Test
-  void the_next_blocks_come_right_behind() throws StatusException {
+  void the_next_blocks_come_right_behind() throws ErrorCodeException {
     promise(pool, 20);
     ReservedBlockPool.ReservedRanges first = pool.take(10, 0);
     long last = first.ranges().get(0).address() + 9;
@@ -71,22 +71,22 @@ class ReservedBlockPoolTest {
   }
 
   @Test
-  void blocks_of_a_lost_session_are_not_given_out() throws StatusException {
+  void blocks_of_a_lost_session_are_not_given_out() throws ErrorCodeException {
     promise(pool, 10);
     on.meta.loseSession();
-    assertThatThrownBy(() -> pool.take(10, 0)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> pool.take(10, 0)).isInstanceOf(ErrorCodeException.class);
     promise(pool, 10);
     assertThat(on.meta.isCurrent(pool.take(10, 0).session())).isTrue();
   }
 
   @Test
   void what_a_session_has_reserved_stays_known_while_its_lease_may_have_run_out()
-      throws StatusException {
+      throws ErrorCodeException {
     promise(pool, 10);
     ReservedBlockPool.ReservedRanges taken = pool.take(5, 0);
     on.meta.silent = true;
-    assertThatThrownBy(() -> promise(pool, 1)).isInstanceOf(StatusException.class);
-    assertThatThrownBy(() -> pool.take(5, 0)).isInstanceOf(StatusException.class);
+    assertThatThrownBy(() -> promise(pool, 1)).isInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(() -> pool.take(5, 0)).isInstanceOf(ErrorCodeException.class);
     pool.abandon(taken, Duration.ZERO);
     on.advance(Duration.ofSeconds(6));
     pool.releaseAbandoned();
@@ -141,7 +141,7 @@ class ReservedBlockPoolTest {
               () -> {
                 try {
                   promise(from, 1);
-                } catch (StatusException e) {
+                } catch (ErrorCodeException e) {
                   refusals.add(e.errorCode());
                 }
               }));
@@ -158,7 +158,7 @@ class ReservedBlockPoolTest {
   }
 
   @Test
-  void space_that_is_not_promised_comes_back_when_nobody_writes() throws StatusException {
+  void space_that_is_not_promised_comes_back_when_nobody_writes() throws ErrorCodeException {
     promise(pool, 10);
     on.advance(Duration.ofSeconds(6));
     pool.releaseSpare(false);
@@ -168,7 +168,7 @@ class ReservedBlockPoolTest {
 
   @Test
   void who_waits_for_blocks_that_are_reserved_has_this_mount_settle_its_own()
-      throws StatusException {
+      throws ErrorCodeException {
     FakeVolumeMeta full = new FakeVolumeMeta(0);
     full.rests = true;
     ReservedBlockPool other = poolOn(full, () -> full.grow(10));
@@ -183,7 +183,7 @@ class ReservedBlockPoolTest {
     ReservedBlockPool other = poolOn(full, () -> on.advance(Duration.ofMillis(600)));
     assertThatThrownBy(() -> promise(other, 1))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
     assertThat(full.takeRequests()).as("until closes show").hasSize(3);
   }
 
@@ -196,7 +196,7 @@ class ReservedBlockPoolTest {
         from.take(count, 0);
         all += count;
       }
-    } catch (StatusException e) {
+    } catch (ErrorCodeException e) {
       assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
     }
     return all;

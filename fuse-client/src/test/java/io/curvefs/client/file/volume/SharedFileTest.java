@@ -8,7 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.space.BlockRange;
@@ -67,7 +67,7 @@ class SharedFileTest {
             on.meta.truncate(INODE, 100); // just before ours
           }
           if (set.getBasedOn() != on.meta.attributes(INODE).dataVersion()) {
-            throw new StatusException(ErrorCode.CHANGED);
+            throw new ErrorCodeException(ErrorCode.CHANGED);
           }
           on.meta.truncate(INODE, set.getLength());
           return on.meta.attributes(INODE);
@@ -80,7 +80,7 @@ class SharedFileTest {
   void who_overwrites_blocks_that_another_mount_has_freed_is_told() {
     assertThatThrownBy(() -> afterTheirTruncateTo100(7_000))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
   }
 
   @Test
@@ -225,7 +225,7 @@ class SharedFileTest {
         set,
         () -> {
           if (set.getBasedOn() != on.meta.attributes(INODE).dataVersion()) {
-            throw new StatusException(ErrorCode.CHANGED);
+            throw new ErrorCodeException(ErrorCode.CHANGED);
           }
           on.meta.truncate(INODE, set.getLength());
           return on.meta.attributes(INODE);
@@ -355,13 +355,13 @@ class SharedFileTest {
     List<Long> lengths = new ArrayList<>();
     on.meta.beforeChange = () -> lengths.add(on.meta.attributes(INODE).length());
     long end = 2L * blocks * 4096;
-    new BlockCommit(
+    new VolumeBlockCommitter(
             on.store,
             INODE,
             new BlockMapCache(on.meta, INODE, on.freshness, on.nanos::get),
             new BlockRunMap())
         .run(
-            new BlockCommit.CommitInput(
+            new VolumeBlockCommitter.CommitInput(
                 runs,
                 end,
                 Timestamp.getDefaultInstance(),

@@ -5,7 +5,7 @@ import static io.curvefs.client.file.volume.VolumeFixture.filled;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
@@ -124,7 +124,7 @@ class VolumeFailuresTest {
     on.await(() -> on.meta.waiting.get() == 4);
     end.countDown();
     for (Future<?> flush : flushes) {
-      assertThatThrownBy(flush::get).hasRootCauseInstanceOf(StatusException.class);
+      assertThatThrownBy(flush::get).hasRootCauseInstanceOf(ErrorCodeException.class);
     }
     on.meta.silent = false;
     on.file.flush();
@@ -272,7 +272,7 @@ class VolumeFailuresTest {
   void a_write_that_a_device_kept_waiting_spares_blocks_that_another_mount_has_freed()
       throws Exception {
     Future<?> flush = overwriteAfterLongInTheQueue(() -> on.meta.truncate(INODE, 0));
-    assertThatThrownBy(flush::get).hasRootCauseInstanceOf(StatusException.class);
+    assertThatThrownBy(flush::get).hasRootCauseInstanceOf(ErrorCodeException.class);
     assertThat(on.device.writes()).as("to what may be another file's").isEmpty();
   }
 

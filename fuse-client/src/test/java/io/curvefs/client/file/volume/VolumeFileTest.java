@@ -5,9 +5,9 @@ import static io.curvefs.client.file.volume.VolumeFixture.filled;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.file.ReadStream;
+import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import io.curvefs.testing.TestSeed;
@@ -67,7 +67,7 @@ class VolumeFileTest {
     ByteBuffer bytes = ByteBuffer.wrap(filled(1 << 20, 1));
     assertThatThrownBy(() -> on.file.write(100, bytes))
         .isInstanceOfSatisfying(
-            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
     assertThat(bytes.position()).isEqualTo(37 * 4096 - 100);
     on.file.flush();
     assertThat(on.read(on.file, 100, 1 << 20)).isEqualTo(filled(37 * 4096 - 100, 1));
@@ -133,13 +133,13 @@ class VolumeFileTest {
             inode -> {
               asked.add(inode);
               if (asked.size() == 1) {
-                throw new StatusException(ErrorCode.BUSY);
+                throw new ErrorCodeException(ErrorCode.BUSY);
               }
               return on.pool;
             });
     assertThatThrownBy(() -> file.write(0, ByteBuffer.allocate(10)))
         .isInstanceOfSatisfying(
-            StatusException.class,
+            ErrorCodeException.class,
             refused -> assertThat(refused.errorCode()).isEqualTo(ErrorCode.BUSY));
     file.write(0, ByteBuffer.wrap(filled(10_000, 1)));
     file.write(20_000, ByteBuffer.wrap(filled(10_000, 2)));
@@ -157,7 +157,7 @@ class VolumeFileTest {
     on.write(0, content);
     on.file.flush();
     on.device.forget();
-    ReadStream stream = new ReadStream(8 << 20);
+    ReadPatternTracker stream = new ReadPatternTracker(8 << 20);
     for (int at = 0; at < content.length; at += 128 << 10) {
       assertThat(on.read(on.file, stream, at, 128 << 10))
           .isEqualTo(Arrays.copyOfRange(content, at, at + (128 << 10)));
@@ -171,7 +171,7 @@ class VolumeFileTest {
   void what_was_fetched_ahead_is_not_shown_once_it_was_overwritten() throws Exception {
     on.write(0, filled(8 << 20, 1));
     on.file.flush();
-    ReadStream stream = new ReadStream(8 << 20);
+    ReadPatternTracker stream = new ReadPatternTracker(8 << 20);
     for (int at = 0; at < 1 << 20; at += 128 << 10) {
       on.read(on.file, stream, at, 128 << 10);
     }
@@ -186,7 +186,7 @@ class VolumeFileTest {
       throws IOException {
     on.write(0, filled(8 << 20, 1));
     on.file.flush();
-    ReadStream stream = new ReadStream(8 << 20);
+    ReadPatternTracker stream = new ReadPatternTracker(8 << 20);
     for (int at = 0; at < 1 << 20; at += 128 << 10) {
       on.read(on.file, stream, at, 128 << 10);
     }

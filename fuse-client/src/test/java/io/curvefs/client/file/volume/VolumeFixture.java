@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
-import io.curvefs.client.file.ReadStream;
-import io.curvefs.client.file.WriteBuffer;
+import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.id.InodeId;
@@ -53,7 +53,7 @@ final class VolumeFixture implements AutoCloseable {
   final VolumeReadAheadCache readAhead;
   final VolumeIoContext store;
   final VolumeFile file;
-  private final ReadStream stream = new ReadStream(32 << 20);
+  private final ReadPatternTracker stream = new ReadPatternTracker(32 << 20);
 
   VolumeFixture() {
     this(UnaryOperator.identity());
@@ -83,7 +83,7 @@ final class VolumeFixture implements AutoCloseable {
         devices,
         pools,
         freshness,
-        new WriteBuffer(pages, 48 << 20),
+        new DirtyMemoryLimiter(pages, 48 << 20),
         new Deaf(),
         WallClock.SYSTEM,
         background,
@@ -150,7 +150,8 @@ final class VolumeFixture implements AutoCloseable {
     return read(from, stream, offset, bytes);
   }
 
-  byte[] read(VolumeFile from, ReadStream through, long offset, int bytes) throws IOException {
+  byte[] read(VolumeFile from, ReadPatternTracker through, long offset, int bytes)
+      throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(bytes);
     Attributes attributes = from.withUncommitted(() -> meta.attributes(INODE));
     int count = from.read(through, offset, dst, attributes);

@@ -2,10 +2,10 @@ package io.curvefs.client.file.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
-import io.curvefs.error.StatusException;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
@@ -38,7 +38,7 @@ class CommitReconcilerTest {
             writer,
             sequence,
             new InodeId(5),
-            new BlockId(sequence, 0, LENGTH),
+            new SliceBlockId(sequence, 0, LENGTH),
             (int) sequence,
             List.of(extent(sequence)),
             LENGTH,
@@ -51,11 +51,11 @@ class CommitReconcilerTest {
     marks.add(JournalMark.newBuilder().setWriter(writer).setSequence(sequence).build());
   }
 
-  private int committed(PendingBlock... blocks) throws StatusException {
+  private int committed(PendingBlock... blocks) throws ErrorCodeException {
     return outcome(blocks).committed();
   }
 
-  private CommitReconciler.CommitOutcome outcome(PendingBlock... blocks) throws StatusException {
+  private CommitReconciler.CommitOutcome outcome(PendingBlock... blocks) throws ErrorCodeException {
     return CommitReconciler.of(
         List.of(blocks),
         chunk -> {
@@ -123,7 +123,7 @@ class CommitReconcilerTest {
     mark(3, 1);
     PendingBlock sent = sent(4, 5);
     PendingBlock sameSlice =
-        new PendingBlock(new BlockId(5, 1, LENGTH), 5, List.of(extent(5)), LENGTH, NOW, null);
+        new PendingBlock(new SliceBlockId(5, 1, LENGTH), 5, List.of(extent(5)), LENGTH, NOW, null);
     assertThat(outcome(sent(3, 2), sent, sameSlice, block(4, 7)))
         .isEqualTo(new CommitReconciler.CommitOutcome(0, List.of(sent, sameSlice)));
   }

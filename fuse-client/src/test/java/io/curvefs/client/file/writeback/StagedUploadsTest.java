@@ -2,14 +2,14 @@ package io.curvefs.client.file.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.file.WriteBuffer;
-import io.curvefs.client.file.object.ChunkMap;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.object.WriteState;
+import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
@@ -59,11 +59,11 @@ class StagedUploadsTest {
   private final HandTimer timer = new HandTimer();
   private final BlockingQueue<Runnable> background = new LinkedBlockingQueue<>();
   private final PagePool pool = new PagePool(32 << 20);
-  private final Map<BlockId, byte[]> copies = new HashMap<>();
+  private final Map<SliceBlockId, byte[]> copies = new HashMap<>();
   private Journal journal;
   private JournalUploadQueue uploads;
   private ObjectIoContext store;
-  private WriteState state;
+  private UncommittedFileWrites state;
   private JournaledBlockUploader commits;
 
   /** Puts that wait for the test. */
@@ -145,11 +145,11 @@ class StagedUploadsTest {
             Duration.ofSeconds(30),
             JournalUploadQueue.PAUSE_MIN,
             timer);
-    WriteBuffer buffer = new WriteBuffer(new PagePool(1 << 20), 1 << 20);
+    DirtyMemoryLimiter buffer = new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20);
     store =
         new ObjectIoContext(
             null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
-    state = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
+    state = new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }
 
@@ -160,7 +160,7 @@ class StagedUploadsTest {
     timer.shutdownNow();
   }
 
-  private PagedBytes copy(BlockId id) throws IOException {
+  private PagedBytes copy(SliceBlockId id) throws IOException {
     byte[] bytes = copies.get(id);
     if (bytes == null) {
       throw new IOException("nowhere else");
@@ -171,7 +171,7 @@ class StagedUploadsTest {
   /** A block of {@link #INODE} that is safe in the journal, and not handed on. */
   private PendingBlock staged(long slice) {
     byte[] bytes = {1, 2, 3, (byte) slice};
-    BlockId id = new BlockId(slice, 0, bytes.length);
+    SliceBlockId id = new SliceBlockId(slice, 0, bytes.length);
     List<Extent> extents =
         List.of(
             Extent.newBuilder()
@@ -282,7 +282,8 @@ class StagedUploadsTest {
       uploads.add(commits, staged(slice));
       underWay.add(objects.await());
     }
-    WriteState otherState = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
+    UncommittedFileWrites otherState =
+        new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
     JournaledBlockUploader other =
         new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
     uploads.add(commits, staged(101));

@@ -82,7 +82,7 @@ class FuseOperationsTest {
             new PageInvalidator(inode -> {}),
             false,
             null,
-            new OpcodeShim())
+            new FuseOpcodeTranslator())
         .install(callbacks);
   }
 

@@ -2,10 +2,10 @@ package io.curvefs.client.meta.lease;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.testing.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,7 +29,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  */
 class LeasesModelTest {
   private static final long MILLI = 1_000_000;
-  private static final GroupId GROUP = new GroupId(1);
+  private static final RaftGroupId GROUP = new RaftGroupId(1);
   private static final int FILE_SYSTEM = 1;
   private static final int INODES = 8;
   private static final int MOUNTS = 3;
@@ -80,13 +80,13 @@ class LeasesModelTest {
   private final class Leader {
     final long term;
     final int[] rows;
-    final LeaseTable leases;
+    final InodeLeaseTable leases;
     final Set<SessionId> reported = new HashSet<>();
 
     Leader(long term, int[] rows, List<SessionId> earlier) {
       this.term = term;
       this.rows = rows;
-      this.leases = new LeaseTable(term, earlier, () -> now, reported::remove);
+      this.leases = new InodeLeaseTable(term, earlier, () -> now, reported::remove);
     }
 
     /** Whether a majority confirms it. */
@@ -110,7 +110,7 @@ class LeasesModelTest {
         mount.answer(poll, () -> mount.told(term));
         return;
       }
-      LeaseTable.LeaseRenewal renewal = leases.renew(mount.session);
+      InodeLeaseTable.LeaseRenewal renewal = leases.renew(mount.session);
       after(
           delay(),
           () -> {
@@ -124,13 +124,13 @@ class LeasesModelTest {
             after(3000, () -> waiting.complete(null));
             waiting.thenRun(
                 () -> {
-                  LeaseTable.PendingRecalls forget = leases.pendingRecalls(mount.session);
+                  InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(mount.session);
                   mount.answer(poll, () -> mount.renewed(poll, renewal, forget));
                 });
           });
     }
 
-    void read(Mount mount, int number, long lease, HeldLeases.LeaseStamp question) {
+    void read(Mount mount, int number, long lease, MetadataReadLeaseTracker.LeaseStamp question) {
       if (!passesBarrier()) {
         return;
       }
@@ -159,9 +159,10 @@ class LeasesModelTest {
     /**
      * @param by the mount that hears of it at once; null: another
      */
-    void change(int number, @Nullable Mount by, HeldLeases.@Nullable PendingMutation asked) {
+    void change(
+        int number, @Nullable Mount by, MetadataReadLeaseTracker.@Nullable PendingMutation asked) {
       long begun = now;
-      LeaseTable.InodeChange change =
+      InodeLeaseTable.InodeChange change =
           leases.begin(FILE_SYSTEM, List.of(inode(number)), by == null ? null : by.session);
       if (!change.recalled().isDone()) {
         after(change.maxWaitNanos() / MILLI + 1, leases::expire);
@@ -184,7 +185,8 @@ class LeasesModelTest {
                           acknowledge(number, version);
                           change.end();
                         } else {
-                          LeaseTable.ChangeLeaseInfo told = change.end(isTaken ? asked.lease() : 0);
+                          InodeLeaseTable.ChangeLeaseInfo told =
+                              change.end(isTaken ? asked.lease() : 0);
                           by.changed(number, version, asked, isTaken ? told : null);
                           after(1100, () -> acknowledge(number, version)); // another has seen it
                         }
@@ -195,11 +197,11 @@ class LeasesModelTest {
   private record Poll(
       long attempt, long asked, long term, long forgotten, boolean whole, long leaseTermMin) {}
 
-  private record Known(int version, HeldLeases.@Nullable LeaseStamp question) {}
+  private record Known(int version, MetadataReadLeaseTracker.@Nullable LeaseStamp question) {}
 
   private final class Mount {
     final SessionId session;
-    final HeldLeases leases;
+    final MetadataReadLeaseTracker leases;
     final Map<Integer, Known> cache = new HashMap<>();
     private final LongSupplier clock;
     private long stoppedUntil;
@@ -209,7 +211,7 @@ class LeasesModelTest {
     Mount(int session, double clockRate) {
       this.session = new SessionId(session);
       this.clock = () -> (long) (now * clockRate);
-      this.leases = new HeldLeases(clock);
+      this.leases = new MetadataReadLeaseTracker(clock);
       leases.useSession(this.session);
       poll(0, false, 0);
     }
@@ -276,16 +278,20 @@ class LeasesModelTest {
       poll(0, false, 0);
     }
 
-    void renewed(Poll poll, LeaseTable.LeaseRenewal renewal, LeaseTable.PendingRecalls forget) {
+    void renewed(
+        Poll poll, InodeLeaseTable.LeaseRenewal renewal, InodeLeaseTable.PendingRecalls forget) {
       forget.inodes().forEach(leases::invalidate);
       if (renewal.renewed()) {
         leases.accept(
-            session, GROUP, renewal.lease(), HeldLeases.expiry(poll.asked, LeaseTable.LEASE));
+            session,
+            GROUP,
+            renewal.lease(),
+            MetadataReadLeaseTracker.expiry(poll.asked, InodeLeaseTable.LEASE));
       }
       poll(forget.number(), false, 0);
     }
 
-    void heard(int number, int version, HeldLeases.@Nullable LeaseStamp question) {
+    void heard(int number, int version, MetadataReadLeaseTracker.@Nullable LeaseStamp question) {
       cache.merge(
           number,
           new Known(version, question),
@@ -307,8 +313,8 @@ class LeasesModelTest {
     void changed(
         int number,
         int version,
-        HeldLeases.PendingMutation asked,
-        LeaseTable.@Nullable ChangeLeaseInfo told) {
+        MetadataReadLeaseTracker.PendingMutation asked,
+        InodeLeaseTable.@Nullable ChangeLeaseInfo told) {
       boolean isLost = isLost();
       boolean isAskedAgain = random.nextBoolean();
       after(
@@ -328,7 +334,8 @@ class LeasesModelTest {
                       leases.invalidateAll();
                       leases.completeMutation(asked, List.of());
                     } else {
-                      HeldLeases.LeaseStamp known = leases.completeMutation(asked, told.changed());
+                      MetadataReadLeaseTracker.LeaseStamp known =
+                          leases.completeMutation(asked, told.changed());
                       boolean isLeased = told.lease() != 0 && told.notLeased().isEmpty();
                       heard(number, version, isLeased ? known : null);
                     }
@@ -346,7 +353,7 @@ class LeasesModelTest {
         return;
       }
       asked++;
-      HeldLeases.LeaseStamp question = leases.stamp(GROUP);
+      MetadataReadLeaseTracker.LeaseStamp question = leases.stamp(GROUP);
       if (!isLost()) {
         after(
             delay(),
@@ -414,6 +421,6 @@ class LeasesModelTest {
     assertThat(changes).isGreaterThan(200);
     assertThat(Duration.ofNanos(longestChange))
         .as("a change waits for one lease, and a leader for those of earlier ones")
-        .isLessThan(LeaseTable.LEASE.plusSeconds(1));
+        .isLessThan(InodeLeaseTable.LEASE.plusSeconds(1));
   }
 }

@@ -6,9 +6,9 @@ import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.DeviceConnector;
+import io.curvefs.space.device.remote.DeviceServerBusyException;
 import io.curvefs.space.device.remote.DeviceTransport;
-import io.curvefs.space.device.remote.ExportInfo;
-import io.curvefs.space.device.remote.ServerBusyException;
+import io.curvefs.space.device.remote.RemoteDeviceProperties;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
@@ -168,8 +168,8 @@ public final class IscsiConnector implements DeviceConnector {
     long provisioning = thin ? page(session, commands, PROVISIONING_PAGE) : 0;
     boolean unmaps =
         thin && (provisioning == 0 || NativeMemory.getInt(provisioning + PROVISIONING_UNMAP) != 0);
-    ExportInfo export =
-        new ExportInfo(
+    RemoteDeviceProperties export =
+        new RemoteDeviceProperties(
             size - size % BlockDevice.BLOCK_BYTES,
             (int) bytes(limits, LIMITS_TRANSFER, blockBytes, TRANSFER_BYTES_MAX),
             unmaps ? bytes(limits, LIMITS_UNMAP, blockBytes, DISCARD_BYTES_MAX) : 0,
@@ -250,7 +250,7 @@ public final class IscsiConnector implements DeviceConnector {
       for (int i = 0; i < TRIES; i++) {
         try {
           return executeOnce(command);
-        } catch (ServerBusyException e) {
+        } catch (DeviceServerBusyException e) {
           busy = e;
         }
       }

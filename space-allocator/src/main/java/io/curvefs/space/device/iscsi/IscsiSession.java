@@ -2,8 +2,8 @@ package io.curvefs.space.device.iscsi;
 
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.remote.ConnectionLostException;
-import io.curvefs.space.device.remote.ServerBusyException;
-import io.curvefs.space.device.remote.UnknownCommandException;
+import io.curvefs.space.device.remote.DeviceServerBusyException;
+import io.curvefs.space.device.remote.UnsupportedDeviceOpException;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Queue;
@@ -128,7 +128,7 @@ final class IscsiSession {
       return new ConnectionLostException(message);
     }
     if (status == BUSY || status == TASK_SET_FULL || status == TASK_ABORTED) {
-      return new ServerBusyException("the target is busy: " + message);
+      return new DeviceServerBusyException("the target is busy: " + message);
     }
     if (status != CHECK_CONDITION || task == 0) {
       return new IOException(message);
@@ -140,10 +140,10 @@ final class IscsiSession {
       return new ConnectionLostException(message);
     }
     if (key == ILLEGAL_REQUEST && code == NO_COMMAND) {
-      return new UnknownCommandException(message);
+      return new UnsupportedDeviceOpException(message);
     }
     if (key == UNIT_ATTENTION) {
-      return new ServerBusyException(message);
+      return new DeviceServerBusyException(message);
     }
     return new IOException(
         key == DATA_PROTECT ? message + ". The logical unit is write-protected." : message);

@@ -2,9 +2,9 @@ package io.curvefs.space.device.iscsi;
 
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.remote.ConnectionLostException;
-import io.curvefs.space.device.remote.DeviceCommand;
 import io.curvefs.space.device.remote.DeviceTransport;
-import io.curvefs.space.device.remote.ExportInfo;
+import io.curvefs.space.device.remote.RemoteDeviceIoCommand;
+import io.curvefs.space.device.remote.RemoteDeviceProperties;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
@@ -19,7 +19,7 @@ final class IscsiTransport implements DeviceTransport {
   private final IscsiSession session;
   private final int unit;
   private final int blockBytes;
-  private final ExportInfo export;
+  private final RemoteDeviceProperties export;
   private final long unmap = NativeMemory.allocate(UNMAP_BYTES);
   private long nextId = IscsiSession.FIRST_TRANSFER;
 
@@ -30,7 +30,11 @@ final class IscsiTransport implements DeviceTransport {
    * @param blockBytes the logical unit's block size
    */
   IscsiTransport(
-      LibIscsi library, IscsiSession session, int unit, int blockBytes, ExportInfo export) {
+      LibIscsi library,
+      IscsiSession session,
+      int unit,
+      int blockBytes,
+      RemoteDeviceProperties export) {
     this.library = library;
     this.session = session;
     this.unit = unit;
@@ -39,7 +43,7 @@ final class IscsiTransport implements DeviceTransport {
   }
 
   @Override
-  public ExportInfo export() {
+  public RemoteDeviceProperties export() {
     return export;
   }
 
@@ -54,14 +58,14 @@ final class IscsiTransport implements DeviceTransport {
   }
 
   @Override
-  public long submit(DeviceCommand command) throws IOException {
+  public long submit(RemoteDeviceIoCommand command) throws IOException {
     long id = nextId++;
     long task;
-    if (command instanceof DeviceCommand.Read read) {
+    if (command instanceof RemoteDeviceIoCommand.Read read) {
       task = read(read, id);
-    } else if (command instanceof DeviceCommand.Write write) {
+    } else if (command instanceof RemoteDeviceIoCommand.Write write) {
       task = write(write, id);
-    } else if (command instanceof DeviceCommand.Discard discard) {
+    } else if (command instanceof RemoteDeviceIoCommand.Discard discard) {
       task = discard(discard, id);
     } else {
       task =
@@ -75,7 +79,7 @@ final class IscsiTransport implements DeviceTransport {
     return id;
   }
 
-  private long read(DeviceCommand.Read read, long id) {
+  private long read(RemoteDeviceIoCommand.Read read, long id) {
     long block = read.offset() / blockBytes;
     long task =
         library.iscsi_read16_task(
@@ -97,7 +101,7 @@ final class IscsiTransport implements DeviceTransport {
     return task;
   }
 
-  private long write(DeviceCommand.Write write, long id) {
+  private long write(RemoteDeviceIoCommand.Write write, long id) {
     return library.iscsi_write16_task(
         session.context(),
         unit,
@@ -114,7 +118,7 @@ final class IscsiTransport implements DeviceTransport {
         id);
   }
 
-  private long discard(DeviceCommand.Discard discard, long id) {
+  private long discard(RemoteDeviceIoCommand.Discard discard, long id) {
     NativeMemory.putLong(unmap, discard.offset() / blockBytes);
     NativeMemory.putInt(unmap + UNMAP_COUNT, (int) (discard.length() / blockBytes));
     return library.iscsi_unmap_task(

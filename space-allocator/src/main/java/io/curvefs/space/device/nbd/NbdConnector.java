@@ -7,7 +7,7 @@ import io.curvefs.space.device.posix.Poller;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.DeviceConnector;
 import io.curvefs.space.device.remote.DeviceTransport;
-import io.curvefs.space.device.remote.ExportInfo;
+import io.curvefs.space.device.remote.RemoteDeviceProperties;
 import java.io.IOException;
 
 /** Connects to an NBD export, and rejects one that is unsuitable as a volume. */
@@ -97,7 +97,7 @@ public final class NbdConnector implements DeviceConnector {
     }
   }
 
-  private ExportInfo export(long handle) throws IOException {
+  private RemoteDeviceProperties export(long handle) throws IOException {
     if (functions.nbd_is_read_only(handle) == 1) {
       throw new UnusableDeviceException(
           name
@@ -121,7 +121,7 @@ public final class NbdConnector implements DeviceConnector {
     if (transferMax <= 0 || transferMax > TRANSFER_BYTES_MAX) {
       transferMax = TRANSFER_BYTES_MAX;
     }
-    return new ExportInfo(
+    return new RemoteDeviceProperties(
         size - size % BlockDevice.BLOCK_BYTES,
         (int) (transferMax - transferMax % BlockDevice.BLOCK_BYTES),
         functions.nbd_can_trim(handle) == 1 ? DISCARD_BYTES_MAX : 0,

@@ -3,10 +3,10 @@ package io.curvefs.space.device.nbd;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.space.device.remote.ConnectionLostException;
-import io.curvefs.space.device.remote.DeviceCommand;
 import io.curvefs.space.device.remote.DeviceTransport;
-import io.curvefs.space.device.remote.ExportInfo;
-import io.curvefs.space.device.remote.UnknownCommandException;
+import io.curvefs.space.device.remote.RemoteDeviceIoCommand;
+import io.curvefs.space.device.remote.RemoteDeviceProperties;
+import io.curvefs.space.device.remote.UnsupportedDeviceOpException;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
@@ -17,7 +17,7 @@ final class NbdTransport implements DeviceTransport {
   private final NbdLibrary library;
   private final LibNbd functions;
   private final long handle;
-  private final ExportInfo export;
+  private final RemoteDeviceProperties export;
   private int inFlight;
 
   /**
@@ -25,7 +25,7 @@ final class NbdTransport implements DeviceTransport {
    *
    * @param handle closed together with this transport
    */
-  NbdTransport(NbdLibrary library, long handle, ExportInfo export) {
+  NbdTransport(NbdLibrary library, long handle, RemoteDeviceProperties export) {
     this.library = library;
     this.functions = library.functions();
     this.handle = handle;
@@ -33,7 +33,7 @@ final class NbdTransport implements DeviceTransport {
   }
 
   @Override
-  public ExportInfo export() {
+  public RemoteDeviceProperties export() {
     return export;
   }
 
@@ -52,13 +52,13 @@ final class NbdTransport implements DeviceTransport {
   }
 
   @Override
-  public long submit(DeviceCommand command) throws IOException {
+  public long submit(RemoteDeviceIoCommand command) throws IOException {
     long id;
-    if (command instanceof DeviceCommand.Read read) {
+    if (command instanceof RemoteDeviceIoCommand.Read read) {
       id = library.read(handle, read.address(), read.length(), read.offset());
-    } else if (command instanceof DeviceCommand.Write write) {
+    } else if (command instanceof RemoteDeviceIoCommand.Write write) {
       id = library.write(handle, write.address(), write.length(), write.offset());
-    } else if (command instanceof DeviceCommand.Discard discard) {
+    } else if (command instanceof RemoteDeviceIoCommand.Discard discard) {
       id = library.trim(handle, discard.length(), discard.offset());
     } else {
       id = library.flush(handle);
@@ -118,7 +118,7 @@ final class NbdTransport implements DeviceTransport {
         id,
         switch (functions.nbd_get_errno()) {
           case Errno.ESHUTDOWN -> new ConnectionLostException(error);
-          case Errno.EOPNOTSUPP, Errno.EINVAL -> new UnknownCommandException(error);
+          case Errno.EOPNOTSUPP, Errno.EINVAL -> new UnsupportedDeviceOpException(error);
           default -> new IOException(error);
         });
   }

@@ -29,12 +29,12 @@ final class DeviceConnection {
 
   /** A thread that waits for its command to complete. */
   private static final class Waiter {
-    private final DeviceCommand command;
+    private final RemoteDeviceIoCommand command;
     private final Condition turn;
     private boolean done;
     private @Nullable IOException failure;
 
-    Waiter(DeviceCommand command, Condition turn) {
+    Waiter(RemoteDeviceIoCommand command, Condition turn) {
       this.command = command;
       this.turn = turn;
     }
@@ -46,9 +46,9 @@ final class DeviceConnection {
   private final String name;
   private final DeviceIdentityCheck identity;
   private final long idleTimeoutNanos;
-  private final SlowCommandTracker slowCommands;
+  private final SlowDeviceCommandTracker slowCommands;
   private final Poller poller;
-  private final ExportInfo export;
+  private final RemoteDeviceProperties export;
   private final ReentrantLock lock = new ReentrantLock();
 
   @GuardedBy("lock")
@@ -102,7 +102,7 @@ final class DeviceConnection {
       DeviceTransport transport,
       DeviceIdentityCheck identity,
       long idleTimeoutNanos,
-      SlowCommandTracker slowCommands)
+      SlowDeviceCommandTracker slowCommands)
       throws IOException {
     this.name = name;
     this.identity = identity;
@@ -114,7 +114,7 @@ final class DeviceConnection {
     TcpSocketOptions.setDeadPeerTimeout(transport.descriptor(), Duration.ofNanos(idleTimeoutNanos));
   }
 
-  ExportInfo export() {
+  RemoteDeviceProperties export() {
     return export;
   }
 
@@ -125,17 +125,17 @@ final class DeviceConnection {
    * @throws UnusableDeviceException if it does not
    */
   void verifyIdentity(long deadlineNanos) throws IOException {
-    identity.verifyIfNeeded(new ConnectedDevice(name, this, deadlineNanos));
+    identity.verifyIfNeeded(new UnverifiedDeviceView(name, this, deadlineNanos));
   }
 
   /**
    * Runs a command after verifying the device's identity.
    *
    * @throws ConnectionLostException if it is unknown whether the command was executed
-   * @throws ServerBusyException if it was not executed and may be retried within the deadline
+   * @throws DeviceServerBusyException if it was not executed and may be retried within the deadline
    * @throws UnusableDeviceException if the device has been replaced
    */
-  void run(DeviceCommand command, long deadlineNanos) throws IOException {
+  void run(RemoteDeviceIoCommand command, long deadlineNanos) throws IOException {
     verifyIdentity(deadlineNanos);
     try {
       runUnverified(command, deadlineNanos);
@@ -147,8 +147,8 @@ final class DeviceConnection {
   }
 
   /** Runs a command without verifying the device's identity. */
-  void runUnverified(DeviceCommand command, long deadlineNanos) throws IOException {
-    boolean isLong = SlowCommandTracker.isSlow(command);
+  void runUnverified(RemoteDeviceIoCommand command, long deadlineNanos) throws IOException {
+    boolean isLong = SlowDeviceCommandTracker.isSlow(command);
     if (isLong) {
       slowCommands.begins();
     }
@@ -156,9 +156,9 @@ final class DeviceConnection {
     try {
       activeThreads++;
       try {
-        written &= !(command instanceof DeviceCommand.Flush);
+        written &= !(command instanceof RemoteDeviceIoCommand.Flush);
         execute(command, deadlineNanos);
-        written |= command instanceof DeviceCommand.Write;
+        written |= command instanceof RemoteDeviceIoCommand.Write;
       } finally {
         activeThreads--;
         closeIfLostAndUnused();
@@ -172,10 +172,10 @@ final class DeviceConnection {
   }
 
   @GuardedBy("lock")
-  private void execute(DeviceCommand command, long deadlineNanos) throws IOException {
+  private void execute(RemoteDeviceIoCommand command, long deadlineNanos) throws IOException {
     requireAlive();
     if (System.nanoTime() - deadlineNanos > 0) {
-      throw new ServerBusyException("the deadline passed before the operation started");
+      throw new DeviceServerBusyException("the deadline passed before the operation started");
     }
     if (command.isExpired()) {
       throw new DeviceTimeoutException(
@@ -250,7 +250,7 @@ final class DeviceConnection {
   }
 
   @GuardedBy("lock")
-  private long submit(DeviceCommand command) throws IOException {
+  private long submit(RemoteDeviceIoCommand command) throws IOException {
     try {
       return transport.submit(command);
     } catch (ConnectionLostException e) {

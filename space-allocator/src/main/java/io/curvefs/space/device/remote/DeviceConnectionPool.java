@@ -46,7 +46,7 @@ final class DeviceConnectionPool {
   private final LongSupplier leaseNanos;
   private final int connectionsMax;
   private final long idleTimeoutNanos;
-  private final SlowCommandTracker slowCommands = new SlowCommandTracker();
+  private final SlowDeviceCommandTracker slowCommands = new SlowDeviceCommandTracker();
   private final ReentrantLock connecting = new ReentrantLock();
   private final AtomicInteger turn = new AtomicInteger();
 
@@ -82,7 +82,7 @@ final class DeviceConnectionPool {
   }
 
   /** Connects for the first time, without retries, and returns the properties of the export. */
-  ExportInfo connectInitially(long deadlineNanos) throws IOException {
+  RemoteDeviceProperties connectInitially(long deadlineNanos) throws IOException {
     try {
       return connect(deadlineNanos).get(0).export();
     } catch (UnusableDeviceException e) {
@@ -172,7 +172,7 @@ final class DeviceConnectionPool {
   }
 
   private List<DeviceConnection> connect(long deadlineNanos) throws IOException {
-    if (!TimedLock.acquire(connecting, deadlineNanos)) {
+    if (!DeadlineLockAcquirer.acquire(connecting, deadlineNanos)) {
       throw new IOException("connecting timed out");
     }
     try {

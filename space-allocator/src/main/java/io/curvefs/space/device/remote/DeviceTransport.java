@@ -14,13 +14,13 @@ public interface DeviceTransport {
    * A completed command.
    *
    * @param id the id that {@link #submit} returned
-   * @param failure null on success; {@link ServerBusyException} if the command should be retried on
-   *     the same connection, {@link ConnectionLostException} if on another
+   * @param failure null on success; {@link DeviceServerBusyException} if the command should be
+   *     retried on the same connection, {@link ConnectionLostException} if on another
    */
   record Completion(long id, @Nullable IOException failure) {}
 
   /** Returns the properties that the server reported when the connection was opened. */
-  ExportInfo export();
+  RemoteDeviceProperties export();
 
   /** Returns the socket's descriptor. */
   int descriptor();
@@ -33,7 +33,7 @@ public interface DeviceTransport {
    *
    * @throws IOException if it can never be executed
    */
-  long submit(DeviceCommand command) throws IOException;
+  long submit(RemoteDeviceIoCommand command) throws IOException;
 
   /**
    * Transfers as much data as possible without blocking, given the socket events that poll(2)

@@ -41,7 +41,7 @@ public final class RemoteDevice implements BlockDevice {
   /** Operations hold the read lock; a deliberate reconnect holds the write lock. */
   private final ReadWriteLock reconnectLock = new ReentrantReadWriteLock();
 
-  private volatile ExportInfo export;
+  private volatile RemoteDeviceProperties export;
 
   /**
    * Cleared when the server rejects a discard. Some servers advertise discard although their
@@ -72,8 +72,9 @@ public final class RemoteDevice implements BlockDevice {
     return System.nanoTime() + timeoutNanos;
   }
 
-  private DeviceCommand.WriteLeaseExpiry expiry() {
-    return new DeviceCommand.WriteLeaseExpiry(leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
+  private RemoteDeviceIoCommand.WriteLeaseExpiry expiry() {
+    return new RemoteDeviceIoCommand.WriteLeaseExpiry(
+        leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
   }
 
   @Override
@@ -92,7 +93,7 @@ public final class RemoteDevice implements BlockDevice {
     requireOpen();
     long deadline = deadline();
     flush();
-    if (!TimedLock.acquire(reconnectLock.writeLock(), deadline)) {
+    if (!DeadlineLockAcquirer.acquire(reconnectLock.writeLock(), deadline)) {
       throw timeout("operations in flight did not complete");
     }
     try {
@@ -115,7 +116,7 @@ public final class RemoteDevice implements BlockDevice {
       export.splitTransfer(
           range.length(),
           (from, length) ->
-              run(new DeviceCommand.Read(address + from, length, offset + from), deadline));
+              run(new RemoteDeviceIoCommand.Read(address + from, length, offset + from), deadline));
     } finally {
       Reference.reachabilityFence(into);
     }
@@ -126,19 +127,20 @@ public final class RemoteDevice implements BlockDevice {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long deadline = deadline();
-    DeviceCommand.WriteLeaseExpiry expiry = expiry();
+    RemoteDeviceIoCommand.WriteLeaseExpiry expiry = expiry();
     try {
       export.splitTransfer(
           range.length(),
           (at, length) ->
               writePiece(
-                  new DeviceCommand.Write(address + at, length, offset + at, expiry), deadline));
+                  new RemoteDeviceIoCommand.Write(address + at, length, offset + at, expiry),
+                  deadline));
     } finally {
       Reference.reachabilityFence(from);
     }
   }
 
-  private void writePiece(DeviceCommand.Write write, long deadline) throws IOException {
+  private void writePiece(RemoteDeviceIoCommand.Write write, long deadline) throws IOException {
     long generation;
     do {
       generation = writeTracker.generation();
@@ -172,12 +174,15 @@ public final class RemoteDevice implements BlockDevice {
       return false;
     }
     long deadline = deadline();
-    DeviceCommand.WriteLeaseExpiry expiry = expiry(); // shared by all commands of this discard
+    RemoteDeviceIoCommand.WriteLeaseExpiry expiry =
+        expiry(); // shared by all commands of this discard
     try {
       for (long at = offset; at < range.end(); at += max) {
-        run(new DeviceCommand.Discard(at, Math.min(max, range.end() - at), expiry), deadline);
+        run(
+            new RemoteDeviceIoCommand.Discard(at, Math.min(max, range.end() - at), expiry),
+            deadline);
       }
-    } catch (UnknownCommandException e) {
+    } catch (UnsupportedDeviceOpException e) {
       discards = false;
     }
     return discards;
@@ -195,7 +200,7 @@ public final class RemoteDevice implements BlockDevice {
     }
   }
 
-  private void run(DeviceCommand command, long deadline) throws IOException {
+  private void run(RemoteDeviceIoCommand command, long deadline) throws IOException {
     retry(deadline, () -> runOn(connections.next(deadline), command, deadline));
   }
 
@@ -225,17 +230,17 @@ public final class RemoteDevice implements BlockDevice {
           long end = System.nanoTime() + flushNanosMax;
           for (DeviceConnection connection : all) {
             if (connection.hasUnflushedWrites()) {
-              runOn(connection, new DeviceCommand.Flush(), end);
+              runOn(connection, new RemoteDeviceIoCommand.Flush(), end);
               flushed = true;
             }
           }
           if (!flushed) {
-            runOn(all.get(0), new DeviceCommand.Flush(), end);
+            runOn(all.get(0), new RemoteDeviceIoCommand.Flush(), end);
           }
         });
   }
 
-  private void runOn(DeviceConnection connection, DeviceCommand command, long deadline)
+  private void runOn(DeviceConnection connection, RemoteDeviceIoCommand command, long deadline)
       throws IOException {
     try {
       connection.run(command, deadline);
@@ -253,7 +258,7 @@ public final class RemoteDevice implements BlockDevice {
 
   /** Retries an attempt until it succeeds, fails permanently, or the deadline passes. */
   private void retry(long deadline, RetryableOperation attempt) throws IOException {
-    if (!TimedLock.acquire(reconnectLock.readLock(), deadline)) {
+    if (!DeadlineLockAcquirer.acquire(reconnectLock.readLock(), deadline)) {
       throw timeout("its size is being checked");
     }
     try {
@@ -263,7 +268,7 @@ public final class RemoteDevice implements BlockDevice {
         try {
           attempt.run();
           return;
-        } catch (ConnectionLostException | ServerBusyException e) {
+        } catch (ConnectionLostException | DeviceServerBusyException e) {
           reason = String.valueOf(e.getMessage());
         }
         long left = deadline - System.nanoTime();

@@ -31,8 +31,8 @@ class IdleConnectionTest {
     }
 
     @Override
-    public ExportInfo export() {
-      return new ExportInfo(64 << 20, 1 << 20, 0, false);
+    public RemoteDeviceProperties export() {
+      return new RemoteDeviceProperties(64 << 20, 1 << 20, 0, false);
     }
 
     @Override
@@ -46,7 +46,7 @@ class IdleConnectionTest {
     }
 
     @Override
-    public long submit(DeviceCommand command) {
+    public long submit(RemoteDeviceIoCommand command) {
       throw new AssertionError("nobody asks for anything");
     }
 

@@ -1,7 +1,7 @@
 package io.curvefs.client.file.writeback.journal;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalBlock;
@@ -28,8 +28,8 @@ import org.slf4j.LoggerFactory;
 /**
  * The write-back journal: stores written data in segments on a local disk until it is committed.
  * {@link JournalAppender} appends new records, {@link JournalRecovery} reads what an earlier mount
- * left, and {@link SegmentLog} removes segments oldest first, so that no block outlives the record
- * that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
+ * left, and {@link JournalSegmentLog} removes segments oldest first, so that no block outlives the
+ * record that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
  * Thread-safe.
  */
 public final class Journal implements AutoCloseable {
@@ -39,11 +39,11 @@ public final class Journal implements AutoCloseable {
   private static final int SEGMENTS_MIN = 8;
   private static final int COPY_BYTES = 64 << 10;
 
-  private final SegmentStore store;
+  private final JournalSegmentStore store;
   private final WallClock clock;
   private final long writerId;
-  private final DamagedRanges damaged;
-  private final SegmentLog segments;
+  private final DamagedJournalRanges damaged;
+  private final JournalSegmentLog segments;
   private final JournalAppender appender;
 
   /** Whether new blocks are accepted. False if the mount does not use write-back. */
@@ -106,7 +106,7 @@ public final class Journal implements AutoCloseable {
    */
   public record NewBlock(
       InodeId inode,
-      BlockId id,
+      SliceBlockId id,
       int chunk,
       List<Extent> extents,
       long fileEnd,
@@ -115,7 +115,7 @@ public final class Journal implements AutoCloseable {
 
   /** Like {@link #open}, with the caller's monotonic clock. */
   Journal(
-      SegmentStore store,
+      JournalSegmentStore store,
       UUID fileSystem,
       long bytesMax,
       boolean acceptsBlocks,
@@ -129,9 +129,10 @@ public final class Journal implements AutoCloseable {
     this.clock = clock;
     this.writerId =
         LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
-    this.damaged = new DamagedRanges(store, nanoTime);
+    this.damaged = new DamagedJournalRanges(store, nanoTime);
     this.segments =
-        new SegmentLog(store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN));
+        new JournalSegmentLog(
+            store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN));
     this.nextSequence =
         new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
     this.recovered = state.blocks();
@@ -154,7 +155,7 @@ public final class Journal implements AutoCloseable {
    *     not prevent opening
    */
   public static Journal open(
-      SegmentStore store,
+      JournalSegmentStore store,
       UUID fileSystem,
       long bytesMax,
       boolean acceptsBlocks,
@@ -329,7 +330,7 @@ public final class Journal implements AutoCloseable {
   }
 
   /** Records, in memory only, that the block is uploaded under a different id. */
-  public void rename(long sequence, BlockId id, List<Extent> extents) {
+  public void rename(long sequence, SliceBlockId id, List<Extent> extents) {
     synchronized (state) {
       state.rename(sequence, id, extents);
     }
@@ -353,10 +354,10 @@ public final class Journal implements AutoCloseable {
    * @return false if the block is not, or no longer, in the journal
    * @throws UnreadableException if the read fails or the data is corrupt
    */
-  public boolean read(BlockId id, int offset, int length, List<ByteBuffer> into)
+  public boolean read(SliceBlockId id, int offset, int length, List<ByteBuffer> into)
       throws UnreadableException {
     JournalState.StoredBlock stored = find(id);
-    SegmentStore.Segment segment = stored == null ? null : segments.find(stored.segment());
+    JournalSegmentStore.Segment segment = stored == null ? null : segments.find(stored.segment());
     if (stored == null || segment == null) {
       return false;
     }
@@ -374,7 +375,7 @@ public final class Journal implements AutoCloseable {
     throw new UnreadableException(store.name(), stored, failure);
   }
 
-  private JournalState.@Nullable StoredBlock find(BlockId id) {
+  private JournalState.@Nullable StoredBlock find(SliceBlockId id) {
     synchronized (state) {
       return state.find(id);
     }
@@ -382,7 +383,7 @@ public final class Journal implements AutoCloseable {
 
   /** Reads a stored block. Returns false on a checksum mismatch. */
   private static boolean read(
-      SegmentStore.Segment segment,
+      JournalSegmentStore.Segment segment,
       JournalState.StoredBlock stored,
       int offset,
       int length,
@@ -426,7 +427,7 @@ public final class Journal implements AutoCloseable {
    *
    * @throws IOException if the block cannot be set aside now
    */
-  public void setAside(BlockId id) throws IOException {
+  public void setAside(SliceBlockId id) throws IOException {
     JournalState.StoredBlock stored = find(id);
     if (stored != null) {
       damaged.setAside(stored);

@@ -50,7 +50,7 @@ final class JournalAppender {
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
   private final String name;
-  private final SegmentLog segments;
+  private final JournalSegmentLog segments;
   private final long bytesMax;
   private final LongSupplier nanoTime;
   private final Runnable afterBatch;
@@ -137,7 +137,7 @@ final class JournalAppender {
    */
   JournalAppender(
       String name,
-      SegmentLog segments,
+      JournalSegmentLog segments,
       JournalState state,
       long bytesMax,
       LongSupplier nanoTime,

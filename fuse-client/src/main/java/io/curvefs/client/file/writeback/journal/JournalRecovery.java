@@ -30,10 +30,10 @@ final class JournalRecovery {
 
   private static final int RETRIES_MAX = 100;
 
-  private final SegmentStore store;
+  private final JournalSegmentStore store;
   private final UUID fileSystem;
-  private final DamagedRanges damaged;
-  private final SegmentLog segments;
+  private final DamagedJournalRanges damaged;
+  private final JournalSegmentLog segments;
   private final JournalState state;
 
   /** The gaps in the segment that is being read. */
@@ -65,10 +65,10 @@ final class JournalRecovery {
    * @param state receives their records
    */
   JournalRecovery(
-      SegmentStore store,
+      JournalSegmentStore store,
       UUID fileSystem,
-      DamagedRanges damaged,
-      SegmentLog segments,
+      DamagedJournalRanges damaged,
+      JournalSegmentLog segments,
       JournalState state) {
     this.store = store;
     this.fileSystem = fileSystem;
@@ -100,7 +100,7 @@ final class JournalRecovery {
     for (int i = 0; i < numbers.size(); i++) {
       long number = numbers.get(i);
       boolean last = i == numbers.size() - 1;
-      SegmentStore.Segment segment = segments.open(number);
+      JournalSegmentStore.Segment segment = segments.open(number);
       long size = segment.size();
       if (last && size <= JournalFormat.HEADER_BYTES) {
         segments.drop(number); // torn during creation, so it holds nothing acknowledged
@@ -127,7 +127,7 @@ final class JournalRecovery {
    * Fsyncs the segment, which a killed process may not have done. Later operations rely on it being
    * durable.
    */
-  private void force(SegmentStore.Segment segment) {
+  private void force(JournalSegmentStore.Segment segment) {
     try {
       segment.force();
     } catch (IOException e) {
@@ -218,7 +218,7 @@ final class JournalRecovery {
    * Reads a range, substituting zeros for sectors that stay unreadable after retries. Zeros never
    * pass as a record or match a checksum.
    */
-  private void readOrZeros(SegmentStore.Segment segment, long offset, ByteBuffer dst)
+  private void readOrZeros(JournalSegmentStore.Segment segment, long offset, ByteBuffer dst)
       throws IOException {
     int begin = dst.position();
     try {

@@ -1,6 +1,6 @@
 package io.curvefs.client.file.writeback.journal;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalTimes;
@@ -25,7 +25,7 @@ final class JournalState {
 
   private final NavigableMap<Long, StoredBlock> live = new TreeMap<>();
   private final Map<InodeId, NavigableMap<Long, StoredBlock>> byInode = new HashMap<>();
-  private final Map<BlockId, Long> byId = new HashMap<>();
+  private final Map<SliceBlockId, Long> byId = new HashMap<>();
   private final Map<Long, Integer> liveBySegment = new HashMap<>();
   private long bytes;
   private long extents;
@@ -76,7 +76,7 @@ final class JournalState {
   }
 
   /** Changes a block's id. The number of extents must stay the same. */
-  void rename(long sequence, BlockId id, List<Extent> extents) {
+  void rename(long sequence, SliceBlockId id, List<Extent> extents) {
     StoredBlock stored = live.get(sequence);
     if (stored != null) {
       byId.remove(stored.block().id());
@@ -84,7 +84,7 @@ final class JournalState {
     }
   }
 
-  @Nullable StoredBlock find(BlockId id) {
+  @Nullable StoredBlock find(SliceBlockId id) {
     Long sequence = byId.get(id);
     return sequence == null ? null : live.get(sequence);
   }

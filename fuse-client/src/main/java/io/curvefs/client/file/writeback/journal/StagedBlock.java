@@ -1,6 +1,6 @@
 package io.curvefs.client.file.writeback.journal;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalBlock;
@@ -24,7 +24,7 @@ public record StagedBlock(
     long writerId,
     long sequence,
     InodeId inode,
-    BlockId id,
+    SliceBlockId id,
     int chunk,
     List<Extent> extents,
     long fileEnd,
@@ -41,7 +41,7 @@ public record StagedBlock(
         message.getWriter(),
         sequence,
         new InodeId(message.getInode()),
-        new BlockId(message.getSlice(), message.getIndex(), bytes),
+        new SliceBlockId(message.getSlice(), message.getIndex(), bytes),
         message.getChunk(),
         message.getExtentsList(),
         message.getFileEnd(),
@@ -56,7 +56,7 @@ public record StagedBlock(
   }
 
   /** Returns the same data under a different block id. */
-  StagedBlock withId(BlockId newId, List<Extent> newExtents) {
+  StagedBlock withId(SliceBlockId newId, List<Extent> newExtents) {
     return new StagedBlock(
         writerId, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, generation);
   }

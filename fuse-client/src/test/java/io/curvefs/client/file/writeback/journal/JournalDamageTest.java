@@ -3,7 +3,7 @@ package io.curvefs.client.file.writeback.journal;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -49,7 +49,7 @@ class JournalDamageTest extends JournalFixture {
   }
 
   /** What of a block can be had; null: its bytes are refused. */
-  private static byte[] contentIfAny(Journal journal, BlockId id) throws IOException {
+  private static byte[] contentIfAny(Journal journal, SliceBlockId id) throws IOException {
     try {
       return content(journal, id);
     } catch (Journal.UnreadableException e) {

@@ -2,7 +2,7 @@ package io.curvefs.client.file.writeback.journal;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
@@ -35,18 +35,18 @@ abstract class JournalFixture {
     return Timestamp.newBuilder().setSeconds(seconds).build();
   }
 
-  Journal open(SegmentStore store) throws IOException {
+  Journal open(JournalSegmentStore store) throws IOException {
     return open(store, BYTES_MAX);
   }
 
-  Journal open(SegmentStore store, long bytesMax) throws IOException {
+  Journal open(JournalSegmentStore store, long bytesMax) throws IOException {
     return new Journal(
         store, FILE_SYSTEM, bytesMax, true, () -> at(7), now::get, () -> WRITER, () -> {});
   }
 
   /** A block that was put into a journal. */
   @SuppressWarnings("ArrayRecordComponent") // puts are never compared
-  record Put(long sequence, BlockId id, byte[] bytes, CompletableFuture<Void> safe) {
+  record Put(long sequence, SliceBlockId id, byte[] bytes, CompletableFuture<Void> safe) {
     void await() {
       try {
         safe.get(60, TimeUnit.SECONDS);
@@ -65,7 +65,7 @@ abstract class JournalFixture {
   }
 
   Put put(Journal journal, long inode, byte[] bytes, int extents) {
-    BlockId id = new BlockId(++slices, 0, bytes.length);
+    SliceBlockId id = new SliceBlockId(++slices, 0, bytes.length);
     Extent extent =
         Extent.newBuilder()
             .setLength(bytes.length)
@@ -115,7 +115,7 @@ abstract class JournalFixture {
     return safe;
   }
 
-  static byte[] content(Journal journal, BlockId id) throws IOException {
+  static byte[] content(Journal journal, SliceBlockId id) throws IOException {
     ByteBuffer into = ByteBuffer.allocate(id.length());
     assertThat(journal.read(id, 0, id.length(), List.of(into))).isTrue();
     assertThat(into.hasRemaining()).isFalse();

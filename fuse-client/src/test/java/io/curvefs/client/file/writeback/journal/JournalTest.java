@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.tuple;
 
-import io.curvefs.cache.BlockId;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -40,7 +40,7 @@ class JournalTest extends JournalFixture {
     byte[] large = random(random, 4 << 20);
     Put first;
     Put second;
-    try (Journal journal = open(SegmentDirectory.open(directory))) {
+    try (Journal journal = open(JournalSegmentDirectory.open(directory))) {
       first = put(journal, 5, small);
       second = put(journal, 6, large);
       first.await();
@@ -52,8 +52,8 @@ class JournalTest extends JournalFixture {
       assertThat(part.array()).isEqualTo(Arrays.copyOfRange(large, 3_000_000, 3_100_000));
       journal.appendMtime(new InodeId(6), second.sequence(), at(99)).join();
     }
-    assertThat(SegmentDirectory.bytesIn(directory)).isGreaterThan(4 << 20);
-    try (Journal journal = open(SegmentDirectory.open(directory))) {
+    assertThat(JournalSegmentDirectory.bytesIn(directory)).isGreaterThan(4 << 20);
+    try (Journal journal = open(JournalSegmentDirectory.open(directory))) {
       List<StagedBlock> recovered = journal.recovered();
       assertThat(recovered)
           .extracting(StagedBlock::sequence)
@@ -67,7 +67,9 @@ class JournalTest extends JournalFixture {
       done(journal, 6, second.sequence()).join();
       assertThat(journal.read(first.id(), 0, 10, List.of(ByteBuffer.allocate(10)))).isFalse();
     }
-    assertThat(SegmentDirectory.bytesIn(directory)).as("left by a journal without blocks").isZero();
+    assertThat(JournalSegmentDirectory.bytesIn(directory))
+        .as("left by a journal without blocks")
+        .isZero();
   }
 
   @ParameterizedTest
@@ -349,15 +351,16 @@ class JournalTest extends JournalFixture {
   void a_directory_is_used_by_one_at_a_time_and_not_shared_with_others(@TempDir Path directory)
       throws IOException {
     Path journal = directory.resolve("journal");
-    try (SegmentDirectory first = SegmentDirectory.open(journal)) {
+    try (JournalSegmentDirectory first = JournalSegmentDirectory.open(journal)) {
       assertThat(first.list()).isEmpty();
-      assertThatThrownBy(() -> SegmentDirectory.open(journal))
-          .isInstanceOf(SegmentDirectory.InUseException.class)
+      assertThatThrownBy(() -> JournalSegmentDirectory.open(journal))
+          .isInstanceOf(JournalSegmentDirectory.InUseException.class)
           .hasMessageContaining("in use by process " + ProcessHandle.current().pid());
     }
-    SegmentDirectory.open(journal).close();
+    JournalSegmentDirectory.open(journal).close();
     Files.setPosixFilePermissions(journal, PosixFilePermissions.fromString("rwxrwxrwx"));
-    assertThatThrownBy(() -> SegmentDirectory.open(journal)).hasMessageContaining("chmod 700");
+    assertThatThrownBy(() -> JournalSegmentDirectory.open(journal))
+        .hasMessageContaining("chmod 700");
   }
 
   @Test
@@ -365,7 +368,7 @@ class JournalTest extends JournalFixture {
       throws IOException {
     Path file = Files.writeString(directory.resolve("file"), "no directory");
     for (Path journal : List.of(file, file.resolve("journal"))) {
-      assertThatThrownBy(() -> SegmentDirectory.open(journal))
+      assertThatThrownBy(() -> JournalSegmentDirectory.open(journal))
           .as("%s", journal)
           .hasMessageMatching("(?i).*not a directory.*")
           .hasMessageContaining("writeback_dir=DIR");
@@ -435,7 +438,8 @@ class JournalTest extends JournalFixture {
     try (Journal journal = open(store)) {
       CompletableFuture<Void> safe = new CompletableFuture<>();
       Journal.NewBlock block =
-          new Journal.NewBlock(new InodeId(5), new BlockId(1, 0, 3), 0, List.of(), 3, at(1), 77);
+          new Journal.NewBlock(
+              new InodeId(5), new SliceBlockId(1, 0, 3), 0, List.of(), 3, at(1), 77);
       journal.append(block, List.of(ByteBuffer.wrap(new byte[3])), failure -> safe.complete(null));
       safe.join();
       put(journal, 6, new byte[3]).await();
@@ -466,7 +470,7 @@ class JournalTest extends JournalFixture {
     }
   }
 
-  private Journal named(SegmentStore store, RandomGenerator random) throws IOException {
+  private Journal named(JournalSegmentStore store, RandomGenerator random) throws IOException {
     return new Journal(
         store, FILE_SYSTEM, BYTES_MAX, true, () -> at(7), now::get, random, () -> {});
   }

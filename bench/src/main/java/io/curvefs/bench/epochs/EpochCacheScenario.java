@@ -1,0 +1,48 @@
+package io.curvefs.bench.epochs;
+
+import org.jspecify.annotations.Nullable;
+
+/** The tier that serves an epoch's reads, and the baseline that it is compared with. */
+enum EpochCacheScenario {
+  COLD("cold", "cold: nothing cached", null, ""),
+  S3_ALONE("s3_alone", "the S3 client alone", null, ""),
+  WARMUP_AHEAD("warmup_ahead", "cold, a warmup runs ahead", S3_ALONE, "ratio"),
+  SECOND_HOST("second_host", "second host's first: memcached", COLD, "speedup"),
+  LOCAL_DISK("local_disk", "local directory: disk", null, ""),
+  WARM_DISK("warm_disk", "warm: disk cache", LOCAL_DISK, "ratio"),
+  LOCAL_PAGE_CACHE("local_page_cache", "local directory: page cache", null, ""),
+  WARM_PAGE_CACHE("warm_page_cache", "warm: page cache", LOCAL_PAGE_CACHE, "ratio");
+
+  private final String key;
+  private final String title;
+  private final @Nullable EpochCacheScenario baseline;
+  private final String ratioName;
+
+  EpochCacheScenario(
+      String key, String title, @Nullable EpochCacheScenario baseline, String ratioName) {
+    this.key = key;
+    this.title = title;
+    this.baseline = baseline;
+    this.ratioName = ratioName;
+  }
+
+  /** Returns the name used in JSON keys. */
+  String key() {
+    return key;
+  }
+
+  /** Returns the human-readable name. */
+  String title() {
+    return title;
+  }
+
+  /** Returns the baseline that this source's throughput is divided by, or null. */
+  @Nullable EpochCacheScenario baseline() {
+    return baseline;
+  }
+
+  /** Returns the JSON key of the ratio to the baseline. */
+  String ratioKey() {
+    return key + "_" + ratioName;
+  }
+}

@@ -1,7 +1,0 @@
-package io.curvefs.cache;
-
-/** The unit of caching and eviction on disk: a block or a whole file. */
-public sealed interface CacheUnit permits BlockId, WholeFileId {
-  /** Returns the content size in bytes. */
-  long bytes();
-}

@@ -1,0 +1,7 @@
+package io.curvefs.cache;
+
+/** The unit of caching and eviction on disk: a block or a whole file. */
+public sealed interface DiskCacheEntryId permits SliceBlockId, FileContentVersionId {
+  /** Returns the content size in bytes. */
+  long bytes();
+}

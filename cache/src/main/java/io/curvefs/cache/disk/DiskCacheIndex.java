@@ -1,0 +1,605 @@
+package io.curvefs.cache.disk;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.WarmupHold;
+import java.io.InterruptedIOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * In-memory index of the blocks in one cache directory, with their eviction order. Whole-file
+ * copies ({@link WholeFileCopy}) count as blocks here. The index may be stale, because other
+ * processes add and remove files, so only eviction and accounting rely on it. Thread-safe.
+ * Operations take constant time (amortized for holds), except for {@link #release}, {@link
+ * #releaseHold} and the methods that {@link CacheDirectoryScanner} calls.
+ *
+ * <p>Evictable blocks are in an LRU queue; held and pinned blocks are not. The least recently used
+ * block is evicted for a new one only if it is overdue or accessed less often ({@link
+ * FrequencySketch}); otherwise the new block is not admitted.
+ *
+ * <p>Only one thread at a time writes or deletes a block's file: from {@link #claim} to {@link
+ * #recordWritten} or {@link #unclaim}, and from {@link #takeVictim} or {@link #beginDeletion} to
+ * {@link #deletionEnded}. Meanwhile other writers and deleters of that block wait, and the block
+ * cannot be held. A thread waits only while it is not modifying any block, so deadlock is
+ * impossible.
+ */
+final class DiskCacheIndex {
+  private static final int DISK_BLOCK_BYTES = 4096;
+
+  /** The outcome of a request for space to write a block. */
+  enum SpaceClaimResult {
+    /** The space is reserved; the caller must call {@link #recordWritten} or {@link #unclaim}. */
+    GRANTED,
+    /** The block is already cached. */
+    KNOWN,
+    /** The caller must evict the block returned by {@link #takeVictim} and retry. */
+    EVICT_FIRST,
+    /** Rejected: the cached blocks are more valuable, or held. */
+    REFUSED
+  }
+
+  /**
+   * Entries by subdirectory, so that a scan can process one at a time and hold the lock only
+   * briefly.
+   */
+  @GuardedBy("this")
+  private final List<Map<DiskCacheEntryId, DiskIndexEntry>> shards = new ArrayList<>();
+
+  /** Number of entries in all subdirectories. */
+  @GuardedBy("this")
+  private int blocks;
+
+  /** Number of entries, with whole-file copies weighted by their heap usage. */
+  @GuardedBy("this")
+  private int files;
+
+  /**
+   * Sentinel of the circular LRU queue: its {@code older} link is the newest entry, its {@code
+   * newer} link the oldest.
+   */
+  @GuardedBy("this")
+  private final DiskIndexEntry sentinel = new DiskIndexEntry(null);
+
+  @GuardedBy("this")
+  private final Map<Integer, WarmupHeldBlockList> heldByJob = new HashMap<>();
+
+  /** Blocks whose files are being written or deleted. */
+  @GuardedBy("this")
+  private final Set<DiskCacheEntryId> inFlight = new HashSet<>();
+
+  @GuardedBy("this")
+  private final FrequencySketch sketch;
+
+  /** The most recently requested block; consecutive reads of one block count as one access. */
+  @GuardedBy("this")
+  private @Nullable DiskCacheEntryId latest;
+
+  @GuardedBy("this")
+  private int scanNumber;
+
+  @GuardedBy("this")
+  private long bytes;
+
+  @GuardedBy("this")
+  private long heldBytes;
+
+  @GuardedBy("this")
+  private int heldFiles;
+
+  @GuardedBy("this")
+  private long claimedBytes;
+
+  @GuardedBy("this")
+  private int claimedFiles;
+
+  /**
+   * Creates an empty index.
+   *
+   * @param filesMax approximate maximum number of blocks
+   */
+  DiskCacheIndex(int filesMax) {
+    this.sketch = new FrequencySketch(filesMax);
+    for (int shard = 0; shard <= CacheDirectory.COPIES_SHARD; shard++) {
+      shards.add(new HashMap<>());
+    }
+  }
+
+  /** Returns how many files the unit counts as against the directory's file limit. */
+  static int weight(DiskCacheEntryId id) {
+    return id instanceof FileContentVersionId file
+        ? (int) FileContentVersionId.blocksOf(file.length())
+        : 1;
+  }
+
+  @GuardedBy("this")
+  private Map<DiskCacheEntryId, DiskIndexEntry> shardOf(DiskCacheEntryId id) {
+    return shards.get(CacheDirectory.shardOf(id));
+  }
+
+  @GuardedBy("this")
+  private @Nullable DiskIndexEntry find(DiskCacheEntryId id) {
+    return shardOf(id).get(id);
+  }
+
+  /** Returns the disk space that the unit occupies. */
+  static long chargedBytes(DiskCacheEntryId id) {
+    long bytes =
+        id instanceof SliceBlockId block
+            ? CachedBlockFileFormat.fileBytes(block)
+            : WholeFileCopy.diskBytes((FileContentVersionId) id);
+    return (bytes + DISK_BLOCK_BYTES - 1) / DISK_BLOCK_BYTES * DISK_BLOCK_BYTES;
+  }
+
+  // ---- accesses ----
+
+  /** Records a hit on the block. */
+  synchronized void recordHit(DiskCacheEntryId id) {
+    DiskIndexEntry known = find(id);
+    if (known == null) {
+      countUse(id);
+      add(id);
+    } else if (countUse(id)) {
+      sketch.recordReuse(sketch.now() - known.lastUse, blocks);
+      known.lastUse = sketch.now();
+      if (known.isInQueue()) {
+        known.unlink();
+        known.linkOlderThan(sentinel);
+      }
+    }
+  }
+
+  /** Records a miss. The block may nevertheless be in the index. */
+  synchronized void recordMiss(DiskCacheEntryId id) {
+    countUse(id);
+  }
+
+  /** Records an access; returns false if it only continues the previous one. */
+  @GuardedBy("this")
+  private boolean countUse(DiskCacheEntryId id) {
+    if (id.equals(latest)) {
+      return false;
+    }
+    latest = id;
+    sketch.recordAccess(id, blocks);
+    return true;
+  }
+
+  // ---- plain files ----
+
+  /**
+   * Marks the block's file as plain (content only) and as written or verified by this process, so
+   * that it is safe to read without checksum verification.
+   */
+  synchronized void markPlain(SliceBlockId id) {
+    DiskIndexEntry known = find(id);
+    if (known != null) {
+      known.plain = true;
+    }
+  }
+
+  /** Returns whether the block is still indexed and was marked by {@link #markPlain}. */
+  synchronized boolean isPlain(SliceBlockId id) {
+    DiskIndexEntry known = find(id);
+    return known != null && known.plain;
+  }
+
+  // ---- insertion and removal ----
+
+  /** Adds an entry as the most recently used. */
+  @GuardedBy("this")
+  private DiskIndexEntry add(DiskCacheEntryId id) {
+    DiskIndexEntry entry = new DiskIndexEntry(id);
+    entry.lastUse = sketch.now();
+    entry.lastSeenScan = scanNumber;
+    entry.linkOlderThan(sentinel);
+    shardOf(id).put(id, entry);
+    blocks++;
+    files += weight(id);
+    bytes += chargedBytes(id);
+    return entry;
+  }
+
+  /**
+   * Requests space for a block that is about to be written. Waits while another thread writes or
+   * deletes the block.
+   *
+   * @param force whether to bypass the admission policy and evict anything that is not held; if
+   *     nothing is evictable yet, also waits for in-flight writes and deletes
+   */
+  synchronized SpaceClaimResult claim(
+      DiskCacheEntryId id, long bytesMax, int filesMax, boolean force)
+      throws InterruptedIOException {
+    try {
+      SpaceClaimResult claim = claimNow(id, bytesMax, filesMax, force);
+      while (claim == null) {
+        wait();
+        claim = claimNow(id, bytesMax, filesMax, force);
+      }
+      return claim;
+    } catch (InterruptedException e) {
+      throw interrupted(id);
+    }
+  }
+
+  private static InterruptedIOException interrupted(DiskCacheEntryId id) {
+    Thread.currentThread().interrupt();
+    return new InterruptedIOException("interrupted while waiting for cached block " + id);
+  }
+
+  /** Returns null if the caller must wait for an in-flight write or delete and retry. */
+  @GuardedBy("this")
+  private @Nullable SpaceClaimResult claimNow(
+      DiskCacheEntryId id, long bytesMax, int filesMax, boolean force) {
+    long charge = chargedBytes(id);
+    DiskIndexEntry oldest = sentinel.newer;
+    if (inFlight.contains(id)) {
+      return null;
+    }
+    if (find(id) != null) {
+      return SpaceClaimResult.KNOWN;
+    }
+    if (!sketch.wasAccessed(id)) { // newly written, so no access has been recorded yet
+      countUse(id);
+    }
+    if (bytes + claimedBytes + charge <= bytesMax
+        && files + claimedFiles + weight(id) <= filesMax) {
+      claimedBytes += charge;
+      claimedFiles += weight(id);
+      inFlight.add(id);
+      return SpaceClaimResult.GRANTED;
+    } else if (!canFit(id, bytesMax, filesMax)) {
+      return SpaceClaimResult.REFUSED;
+    } else if (oldest == sentinel) {
+      return force && !inFlight.isEmpty() ? null : SpaceClaimResult.REFUSED;
+    } else if (force || sketch.isOverdue(oldest.lastUse) || sketch.isUsedMore(id, oldest.id())) {
+      return SpaceClaimResult.EVICT_FIRST;
+    } else {
+      return SpaceClaimResult.REFUSED;
+    }
+  }
+
+  /** Returns whether the unit would fit if everything that is not held were evicted. */
+  synchronized boolean canFit(DiskCacheEntryId id, long bytesMax, int filesMax) {
+    return heldBytes + chargedBytes(id) <= bytesMax && heldFiles + weight(id) <= filesMax;
+  }
+
+  /** Releases claimed space. */
+  synchronized void unclaim(DiskCacheEntryId id) {
+    claimedBytes -= chargedBytes(id);
+    claimedFiles -= weight(id);
+    endModification(id);
+  }
+
+  @GuardedBy("this")
+  private void endModification(DiskCacheEntryId id) {
+    inFlight.remove(id);
+    notifyAll();
+  }
+
+  /** Records that the claimed block has been written. */
+  synchronized void recordWritten(DiskCacheEntryId id, @Nullable WarmupHold hold) {
+    unclaim(id);
+    if (find(id) == null) {
+      add(id);
+    }
+    if (hold != null) {
+      hold(id, hold.job());
+    }
+    if (hold != null && hold.pinned()) {
+      markPinned(id);
+    }
+  }
+
+  /** Returns the next victim, which the caller must delete, or null if all blocks are held. */
+  synchronized @Nullable DiskCacheEntryId takeVictim() {
+    DiskIndexEntry oldest = sentinel.newer;
+    if (oldest == sentinel) {
+      return null;
+    }
+    markDeleting(oldest);
+    return oldest.id();
+  }
+
+  /**
+   * Grants the caller the exclusive right to delete the block, even if it is unindexed or held.
+   * Waits while another thread writes or deletes it.
+   */
+  synchronized void beginDeletion(DiskCacheEntryId id) throws InterruptedIOException {
+    try {
+      while (inFlight.contains(id)) {
+        wait();
+      }
+    } catch (InterruptedException e) {
+      throw interrupted(id);
+    }
+    DiskIndexEntry known = find(id);
+    if (known == null) {
+      inFlight.add(id);
+    } else {
+      markDeleting(known);
+    }
+  }
+
+  @GuardedBy("this")
+  private void markDeleting(DiskIndexEntry entry) {
+    entry.deleting = true;
+    entry.unlink();
+    inFlight.add(entry.id());
+  }
+
+  /**
+   * Records the outcome of a delete. A block that remains is requeued as the most recently used.
+   */
+  synchronized void deletionEnded(DiskCacheEntryId id, boolean stays) {
+    DiskIndexEntry known = find(id);
+    if (known != null) {
+      known.deleting = false;
+      if (!stays) {
+        remove(id);
+      } else if (!known.isHeld() && !known.isInQueue()) {
+        known.linkOlderThan(sentinel);
+      }
+    }
+    endModification(id);
+  }
+
+  /**
+   * Removes a block that was found missing. Ignored during a delete, whose thread records the
+   * outcome.
+   */
+  synchronized void remove(DiskCacheEntryId id) {
+    DiskIndexEntry was = find(id);
+    if (was != null && !was.deleting) {
+      shardOf(id).remove(id);
+      blocks--;
+      files -= weight(id);
+      was.removed = true;
+      was.unlink();
+      bytes -= chargedBytes(id);
+      if (was.isHeld()) {
+        addHeld(id, -1);
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private void addHeld(DiskCacheEntryId id, int files) {
+    heldBytes += files * chargedBytes(id);
+    heldFiles += files * weight(id);
+  }
+
+  synchronized void clear() {
+    for (Map<DiskCacheEntryId, DiskIndexEntry> shard : shards) {
+      shard.values().forEach(entry -> entry.removed = true);
+      shard.clear();
+    }
+    blocks = 0;
+    files = 0;
+    heldByJob.clear();
+    sentinel.unlink();
+    bytes = 0;
+    heldBytes = 0;
+    heldFiles = 0;
+  }
+
+  // ---- holds ----
+
+  /**
+   * Records that the block exists and protects it from eviction until the job is released.
+   *
+   * @return false, with nothing recorded, if another thread is writing or deleting the block
+   */
+  synchronized boolean hold(DiskCacheEntryId id, int job) {
+    if (inFlight.contains(id)) {
+      return false;
+    }
+    DiskIndexEntry known = find(id);
+    DiskIndexEntry entry = known == null ? add(id) : known;
+    takeFromQueue(entry);
+    entry.holds++;
+    heldByJob.computeIfAbsent(job, key -> new WarmupHeldBlockList()).add(entry);
+    return true;
+  }
+
+  /** Marks the block as pinned. */
+  synchronized void markPinned(DiskCacheEntryId id) {
+    DiskIndexEntry known = find(id);
+    if (known != null) {
+      takeFromQueue(known);
+      known.pinned = true;
+    }
+  }
+
+  /**
+   * Marks the block as unpinned. Unless a job holds it, it becomes the next victim.
+   *
+   * @return whether it was marked as pinned
+   */
+  synchronized boolean markUnpinned(DiskCacheEntryId id) {
+    DiskIndexEntry known = find(id);
+    if (known == null || !known.pinned) {
+      return false;
+    }
+    known.pinned = false;
+    if (!known.isHeld()) {
+      addHeld(id, -1);
+      if (!known.deleting) {
+        known.lastUse = Math.min(known.lastUse, sentinel.newer.lastUse);
+        known.linkOlderThan(sentinel.newer);
+      }
+    }
+    return true;
+  }
+
+  @GuardedBy("this")
+  private void takeFromQueue(DiskIndexEntry entry) {
+    if (!entry.isHeld()) {
+      entry.unlink();
+      addHeld(entry.id(), 1);
+    }
+  }
+
+  /**
+   * Releases all holds of a job, but not its pins. Linear in the number of blocks that the job
+   * holds.
+   */
+  synchronized void release(int job) {
+    WarmupHeldBlockList held = heldByJob.remove(job);
+    if (held != null) {
+      held.entries.forEach(this::endHold);
+    }
+  }
+
+  /**
+   * Releases one of the job's holds on a block, if any. Linear in the number of blocks that the job
+   * holds.
+   */
+  synchronized void releaseHold(DiskCacheEntryId id, int job) {
+    WarmupHeldBlockList held = heldByJob.get(job);
+    DiskIndexEntry entry = find(id);
+    if (held != null && entry != null && held.entries.remove(entry)) {
+      endHold(entry);
+      if (held.entries.isEmpty()) {
+        heldByJob.remove(job);
+      }
+    }
+  }
+
+  /**
+   * Releases all of the job's holds on a block. Linear in the number of blocks that the job holds.
+   */
+  synchronized void releaseAllHolds(DiskCacheEntryId id, int job) {
+    while (holds(id, job)) {
+      releaseHold(id, job);
+    }
+  }
+
+  @GuardedBy("this")
+  private boolean holds(DiskCacheEntryId id, int job) {
+    WarmupHeldBlockList held = heldByJob.get(job);
+    DiskIndexEntry entry = find(id);
+    return held != null && entry != null && entry.holds > 0 && held.entries.contains(entry);
+  }
+
+  @GuardedBy("this")
+  private void endHold(DiskIndexEntry entry) {
+    entry.holds--;
+    if (!entry.isHeld() && !entry.removed) {
+      addHeld(entry.id(), -1);
+      if (!entry.deleting) {
+        entry.linkOlderThan(sentinel);
+      }
+    }
+  }
+
+  // ---- directory scans ----
+
+  /** A file that a scan found. */
+  record ScannedFile(DiskCacheEntryId id, boolean markPinned, long modifiedMillis) {}
+
+  /**
+   * Starts a scan. Entries that are neither added nor passed to {@link #markSeen} from now on count
+   * as unseen.
+   */
+  synchronized void beginScan() {
+    scanNumber++;
+  }
+
+  /** Marks a block whose file exists as seen by the current scan; returns whether it is indexed. */
+  synchronized boolean markSeen(DiskCacheEntryId id) {
+    DiskIndexEntry known = find(id);
+    if (known != null) {
+      known.lastSeenScan = scanNumber;
+    }
+    return known != null;
+  }
+
+  /**
+   * Adds files left by earlier processes as less recently used than all existing entries.
+   *
+   * @param newestFirst the files sorted by mtime, which approximates the unknown access time
+   */
+  synchronized void addPreexisting(List<ScannedFile> newestFirst) {
+    long age = 0;
+    for (ScannedFile found : newestFirst) {
+      if (find(found.id()) == null) {
+        DiskIndexEntry entry = add(found.id());
+        entry.lastUse = -age++;
+        entry.unlink();
+        entry.linkOlderThan(sentinel.newer);
+        if (found.markPinned()) {
+          markPinned(found.id());
+        }
+      }
+    }
+    sketch.recordReuse(age, blocks); // assume that the dataset is read repeatedly
+  }
+
+  /** Adds files that other processes have written since the last scan. */
+  synchronized void addWrittenByOthers(List<ScannedFile> found) {
+    for (ScannedFile file : found) {
+      if (find(file.id()) == null) {
+        add(file.id());
+      }
+      if (file.markPinned()) {
+        markPinned(file.id());
+      }
+    }
+  }
+
+  /** Removes the entries of a scanned subdirectory that the latest scan did not see. */
+  synchronized void removeUnseen(int shard) {
+    for (DiskIndexEntry entry : List.copyOf(shards.get(shard).values())) {
+      if (entry.lastSeenScan != scanNumber) {
+        remove(entry.id());
+      }
+    }
+  }
+
+  // ---- statistics ----
+
+  synchronized boolean contains(DiskCacheEntryId id) {
+    return find(id) != null;
+  }
+
+  /** Returns whether the block is indexed and either held or pinned. */
+  synchronized boolean isHeld(DiskCacheEntryId id) {
+    DiskIndexEntry known = find(id);
+    return known != null && known.isHeld();
+  }
+
+  /** Returns the number of blocks and whole-file copies. */
+  synchronized int blocks() {
+    return blocks;
+  }
+
+  /** Returns the weighted count that applies to the file limit. */
+  synchronized int files() {
+    return files;
+  }
+
+  synchronized long bytes() {
+    return bytes;
+  }
+
+  synchronized long heldBytes() {
+    return heldBytes;
+  }
+
+  /** Returns the number of recorded holds, including those on removed blocks. For tests. */
+  synchronized int recordedHolds() {
+    return heldByJob.values().stream().mapToInt(held -> held.entries.size()).sum();
+  }
+
+  synchronized int heldFiles() {
+    return heldFiles;
+  }
+}

@@ -1,0 +1,81 @@
+package io.curvefs.cache.memcached;
+
+import io.curvefs.cache.SliceBlockId;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * One part requested from a server, and the data received for it. Filled by one thread, then
+ * examined by another after the first has finished.
+ */
+final class MemcachedPartReceiver {
+  private final MemcachedPartFormat format;
+  private final SliceBlockId id;
+  private final int part;
+  private final String key;
+  private final ByteBuffer header;
+  private final List<ByteBuffer> content;
+  private boolean present;
+
+  /**
+   * Creates the receiver for a part.
+   *
+   * @param content destination buffers, whose remaining bytes add up to the part's length
+   */
+  MemcachedPartReceiver(
+      MemcachedPartFormat format, SliceBlockId id, int part, List<ByteBuffer> content) {
+    this.format = format;
+    this.header = ByteBuffer.allocate(format.headerBytes());
+    this.id = id;
+    this.part = part;
+    this.key = format.key(id, part);
+    this.content = content.stream().map(ByteBuffer::slice).toList();
+  }
+
+  String key() {
+    return key;
+  }
+
+  /**
+   * Records that the server has a value.
+   *
+   * @return whether to receive its data; false if its length is wrong
+   */
+  boolean begin(long valueBytes) {
+    boolean first = !present;
+    present = true;
+    return first && valueBytes == format.valueBytes(id, part);
+  }
+
+  /** Consumes the next bytes of the value from {@code bytes}. */
+  void receive(ByteBuffer bytes) {
+    move(bytes, header);
+    for (ByteBuffer piece : content) {
+      move(bytes, piece);
+    }
+  }
+
+  private static void move(ByteBuffer from, ByteBuffer to) {
+    int count = Math.min(from.remaining(), to.remaining());
+    to.put(to.position(), from, from.position(), count);
+    from.position(from.position() + count);
+    to.position(to.position() + count);
+  }
+
+  /** Returns whether the server had a value, valid or not. */
+  boolean isPresent() {
+    return present;
+  }
+
+  /** Returns whether the value was fully received and passes verification. */
+  boolean isValid() {
+    boolean whole = !header.hasRemaining();
+    List<ByteBuffer> taken = new ArrayList<>();
+    for (ByteBuffer piece : content) {
+      whole &= !piece.hasRemaining();
+      taken.add(piece.duplicate().flip());
+    }
+    return whole && format.verify(id, part, header, taken);
+  }
+}

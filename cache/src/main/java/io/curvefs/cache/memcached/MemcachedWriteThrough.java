@@ -1,0 +1,71 @@
+package io.curvefs.cache.memcached;
+
+import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Stores blocks while they are being uploaded. Their writer keeps them in its own buffer meanwhile,
+ * which bounds the queue and slows the writer to the servers' speed. Thread-safe.
+ */
+final class MemcachedWriteThrough implements AutoCloseable {
+  private static final int THREADS = 16;
+
+  /** Stores one block. */
+  @FunctionalInterface
+  interface Store {
+    void run() throws IOException;
+  }
+
+  private final ThreadPoolExecutor threads =
+      AbandonableCallRunner.pool("curvefs-memcached-write", THREADS, new LinkedBlockingQueue<>());
+  private final Duration queuedMax;
+  private final CacheTierCounters counters;
+
+  /**
+   * @param queuedMax a block that has waited longer for its turn is dropped
+   */
+  MemcachedWriteThrough(Duration queuedMax, CacheTierCounters counters) {
+    this.queuedMax = queuedMax;
+    this.counters = counters;
+  }
+
+  /** Never blocks. The future completes normally once the block is stored or given up. */
+  CompletableFuture<@Nullable Void> submit(Store store) {
+    CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
+    long deadline = System.nanoTime() + queuedMax.toNanos();
+    try {
+      threads.execute(() -> run(store, deadline, done));
+    } catch (RejectedExecutionException e) { // closed
+      counters.drops.increment();
+      done.complete(null);
+    }
+    return done;
+  }
+
+  private void run(Store store, long deadline, CompletableFuture<@Nullable Void> done) {
+    try {
+      if (System.nanoTime() - deadline < 0) {
+        store.run();
+      } else {
+        counters.drops.increment();
+      }
+    } catch (IOException e) {
+      counters.errors.increment();
+    } finally {
+      done.complete(null);
+    }
+  }
+
+  /** What is queued still runs, and fails at once when the servers are closed. */
+  @Override
+  public void close() {
+    threads.shutdown();
+  }
+}

@@ -1,0 +1,294 @@
+package io.curvefs.cache.tier;
+
+import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.cache.DownloadLeaseStatistics;
+import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.Threads;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.memcached.DownloadLeases.Lease;
+import io.curvefs.cache.memcached.DownloadLeases.Timeouts;
+import io.curvefs.cache.memcached.MemcachedProcess;
+import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memcached.TestOptions;
+import io.curvefs.cache.memory.MemoryTier;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.runtime.flow.AdaptiveConcurrencyLimit;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Future;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Several hosts miss the same blocks at once, with a real memcached server. */
+@Timeout(120)
+class CrossHostDownloadTest {
+  private static final Duration LONG = Duration.ofSeconds(60);
+  private static final Timeouts PATIENT = new Timeouts(LONG, LONG);
+  private static final WarmupHold HOLD = new WarmupHold(1, false);
+  private static final SliceBlockId BLOCK = new SliceBlockId(1, 0, SliceBlockId.BYTES_MAX);
+
+  private final UUID namespace = UUID.randomUUID();
+  private final List<Host> hosts = new ArrayList<>();
+  private MemcachedProcess server;
+
+  /** Its downloads block until its source is opened. */
+  private final class Host {
+    final FakeSource source = new FakeSource();
+    final PagePool pool = new PagePool(256L << 20);
+    final MemcachedTier memcached;
+    final TieredBlockCache cache;
+
+    Host(Timeouts timeouts, boolean populates) {
+      memcached = new MemcachedTier(TestOptions.patient(namespace), pool, timeouts);
+      memcached.setServers(List.of(server.server()));
+      MemoryTier memory = new MemoryTier(pool, 160L << 20, 128L << 20, System::nanoTime);
+      TieredCacheOptions options =
+          new TieredCacheOptions(LONG, 4096, 4096, false, false, false, populates, false);
+      cache = new TieredBlockCache(pool, memory, null, memcached, source, options);
+      source.close();
+      hosts.add(this);
+    }
+
+    Host() {
+      this(PATIENT, true);
+    }
+
+    DownloadLeaseStatistics leases() {
+      return cache.statistics().leases();
+    }
+
+    long downloads() {
+      return cache.statistics().sourceLoads();
+    }
+
+    /** Returns once the download has begun. */
+    Future<PagedBytes> download() throws Exception {
+      Future<PagedBytes> read = start(() -> cache.read(BLOCK));
+      source.entered.await();
+      return read;
+    }
+
+    /** Returns once the work waits for another host. */
+    <T> Future<T> waitIn(Callable<T> work) throws Exception {
+      source.open();
+      Future<T> result = start(work);
+      Threads.until(() -> leases().waits() > 0);
+      return result;
+    }
+
+    Future<PagedBytes> waitForBlock() throws Exception {
+      return waitIn(() -> cache.read(BLOCK));
+    }
+  }
+
+  private static <T> Future<T> start(Callable<T> work) throws Exception {
+    return Threads.<T>startAll(1, i -> work).get(0);
+  }
+
+  private static List<SliceBlockId> blocks(int count) {
+    return IntStream.range(0, count)
+        .mapToObj(i -> new SliceBlockId(2, i, SliceBlockId.BYTES_MAX))
+        .toList();
+  }
+
+  @BeforeEach
+  void startServer() throws IOException {
+    server = MemcachedProcess.start("-m", "256");
+  }
+
+  @AfterEach
+  void no_page_leaked() throws IOException {
+    hosts.forEach(host -> host.source.open());
+    hosts.forEach(host -> host.cache.close());
+    server.close();
+    hosts.forEach(host -> assertThat(host.pool.inUse()).isZero());
+  }
+
+  @Test
+  void hosts_that_start_together_divide_their_window() throws Exception {
+    int share = AdaptiveConcurrencyLimit.INITIAL;
+    List<SliceBlockId> window = blocks(3 * share);
+    for (int i = 0; i < 3; i++) {
+      window.forEach(new Host().cache::prefetch);
+    }
+    Threads.until(() -> hosts.stream().allMatch(host -> host.leases().acquired() == share));
+    hosts.forEach(host -> host.source.open());
+    for (Host host : hosts) {
+      for (SliceBlockId id : window) {
+        assertAndRelease(host.cache.read(id), id);
+      }
+      assertThat(host.downloads()).isEqualTo(share);
+    }
+  }
+
+  @Test
+  void the_window_grows_by_what_other_hosts_are_downloading() throws Exception {
+    Host holder = new Host();
+    Host waiter = new Host();
+    long alone = waiter.cache.usefulReadAheadBytes();
+    blocks(20).forEach(holder.memcached.leases()::claim);
+    blocks(20).forEach(waiter.cache::prefetch);
+    Threads.until(() -> waiter.leases().waits() == 20);
+    assertThat(waiter.cache.usefulReadAheadBytes())
+        .isEqualTo(alone + 2L * 20 * SliceBlockId.BYTES_MAX);
+  }
+
+  @Test
+  void a_slow_download_keeps_its_lease_and_a_dead_hosts_leases_end_together() throws Exception {
+    Host slow = new Host();
+    Host dead = new Host();
+    Host waiter = new Host();
+    Future<PagedBytes> download = slow.download();
+    Future<PagedBytes> read = waiter.waitForBlock();
+    List<SliceBlockId> orphans = blocks(20);
+    orphans.forEach(id -> assertThat(dead.memcached.leases().claim(id)).isInstanceOf(Lease.class));
+    dead.memcached.close();
+
+    assertAndRelease(waiter.cache.read(orphans.get(0)), orphans.get(0));
+    for (SliceBlockId id : orphans) {
+      assertAndRelease(waiter.cache.read(id), id);
+    }
+    assertThat(waiter.leases().waits())
+        .as("the slow block, and one for each tick of the server's clock during the claims")
+        .isBetween(2L, 4L);
+
+    slow.source.open();
+    assertAndRelease(download.get(), BLOCK);
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(waiter.source.loads(BLOCK)).isZero();
+  }
+
+  @Test
+  void a_hanging_download_is_taken_over_by_one_waiter() throws Exception {
+    Host hanging = new Host(new Timeouts(Duration.ZERO, LONG), true);
+    Host first = new Host();
+    Host second = new Host();
+    Future<PagedBytes> download = hanging.download();
+    for (Future<PagedBytes> read : List.of(first.waitForBlock(), second.waitForBlock())) {
+      assertAndRelease(read.get(), BLOCK);
+    }
+    assertThat(first.downloads() + second.downloads()).isEqualTo(1);
+    hanging.source.open();
+    assertAndRelease(download.get(), BLOCK);
+  }
+
+  @Test
+  void a_wait_times_out() throws Exception {
+    assertThat(new Host().memcached.leases().claim(BLOCK)).isInstanceOf(Lease.class);
+    Host waiter = new Host(new Timeouts(LONG, Duration.ofMillis(50)), true);
+    assertAndRelease(waiter.waitForBlock().get(), BLOCK);
+    assertThat(waiter.leases().timeouts()).isEqualTo(1);
+    assertThat(waiter.downloads()).isEqualTo(1);
+  }
+
+  @Test
+  void a_failed_download_releases_its_lease() throws Exception {
+    Host holder = new Host();
+    Host waiter = new Host();
+    Future<PagedBytes> download = holder.download();
+    Future<PagedBytes> read = waiter.waitForBlock();
+    holder.source.failNext(1);
+    holder.source.open();
+    assertThatThrownBy(download::get).hasRootCauseMessage("the source is down");
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(waiter.leases().timeouts()).isZero();
+    assertThat(waiter.leases().acquired()).isEqualTo(1);
+  }
+
+  @Test
+  void a_host_that_cannot_store_releases_its_lease_and_takes_no_more() throws Exception {
+    server.close();
+    server = MemcachedProcess.start("-m", "3", "-M"); // less than a block, and evicts nothing
+    Host holder = new Host();
+    Host waiter = new Host();
+    Future<PagedBytes> download = holder.download();
+    Future<PagedBytes> read = waiter.waitForBlock();
+    holder.source.open();
+    assertAndRelease(download.get(), BLOCK);
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(waiter.leases().timeouts()).isZero();
+    holder.cache.read(blocks(1).get(0)).release();
+    assertThat(holder.leases().acquired()).isEqualTo(1);
+  }
+
+  @Test
+  void a_wait_ends_when_the_server_dies() throws Exception {
+    assertThat(new Host().memcached.leases().claim(BLOCK)).isInstanceOf(Lease.class);
+    Host waiter = new Host();
+    Future<PagedBytes> read = waiter.waitForBlock();
+    server.kill();
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(waiter.leases().timeouts()).isZero();
+  }
+
+  @Test
+  void ranges_warmups_and_hosts_that_do_not_populate_wait_for_a_download() throws Exception {
+    Host holder = new Host();
+    Host ranged = new Host();
+    Host warming = new Host();
+    Host passive = new Host(PATIENT, false);
+    Future<PagedBytes> download = holder.download();
+    Future<byte[]> range =
+        ranged.waitIn(
+            () -> {
+              ByteBuffer dst = ByteBuffer.allocate(4096);
+              ranged.cache.readRange(BLOCK, 100, dst);
+              return dst.array();
+            });
+    Future<Integer> warmup =
+        warming.waitIn(
+            () -> warming.cache.tiers().warmMissing(BLOCK, PersistentCacheTier.MEMCACHED, HOLD));
+    Future<PagedBytes> read = passive.waitForBlock();
+    holder.source.open();
+
+    assertAndRelease(download.get(), BLOCK);
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(range.get()).isEqualTo(Arrays.copyOfRange(TestBlocks.bytesOf(BLOCK), 100, 4196));
+    assertThat(warmup.get()).isEqualTo(BLOCK.length());
+    assertThat(ranged.downloads() + warming.downloads() + passive.downloads()).isZero();
+    assertThat(warming.cache.statistics().memcached().bytesStored()).isZero();
+    passive.cache.read(blocks(1).get(0)).release();
+    assertThat(passive.leases().acquired()).isZero();
+  }
+
+  @Test
+  void readers_wait_for_a_warmup_on_another_host() throws Exception {
+    Host warming = new Host();
+    Host reader = new Host();
+    Future<Integer> warmup =
+        start(() -> warming.cache.tiers().warmMissing(BLOCK, PersistentCacheTier.MEMCACHED, HOLD));
+    warming.source.entered.await();
+    Future<PagedBytes> read = reader.waitForBlock();
+    warming.source.open();
+    assertAndRelease(read.get(), BLOCK);
+    assertThat(warmup.get()).isEqualTo(BLOCK.length());
+    assertThat(reader.downloads()).isZero();
+    assertThat(reader.leases().timeouts()).isZero();
+  }
+
+  @Test
+  void a_small_file_costs_no_lease_request() throws Exception {
+    Host host = new Host();
+    host.source.open();
+    long before = host.memcached.roundTrips();
+    host.cache.read(new SliceBlockId(3, 0, 200_000)).release();
+    TestOptions.untilIdle(host.memcached);
+    assertThat(host.memcached.roundTrips() - before).as("the miss and the store").isEqualTo(2);
+  }
+}

@@ -1,0 +1,108 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import java.io.IOException;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Shows a job's progress until it ends: a bar on a terminal, otherwise a line every few seconds.
+ */
+final class WarmupProgressDisplay {
+  private static final ExponentialBackoff POLL_MILLIS = new ExponentialBackoff(20, 500);
+
+  /** Without a bar, the first progress line is printed after this time, which then doubles. */
+  private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  private WarmupProgressDisplay() {}
+
+  /**
+   * Waits for a job to end.
+   *
+   * @param quiet print no progress
+   */
+  static WarmupJobStatus await(WarmupControlClient mount, int id, boolean quiet)
+      throws IOException, InterruptedException {
+    long pause = POLL_MILLIS.first();
+    boolean totalsPrinted = false;
+    long began = System.nanoTime();
+    long silence = SILENCE_NANOS;
+    RecentWarmupRate recent = new RecentWarmupRate();
+    TerminalProgressBar bar = TerminalProgressBar.NONE;
+    try {
+      while (true) {
+        WarmupJobStatus job = job(mount, id);
+        String rate = recent.format(job);
+        if (!quiet && !totalsPrinted && isCounted(job)) {
+          totalsPrinted = true;
+          System.err.println(
+              "%s files, %s; job %s"
+                  .formatted(job.filesTotal(), ByteSize.text((double) job.bytesTotal()), id));
+          // otherwise the final report includes it
+          if (!job.message().isEmpty() && !job.state().isEnd()) {
+            System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
+          }
+          bar =
+              job.bytesTotal() > 0
+                  ? TerminalProgressBar.ofBytes("warmup", job.bytesTotal())
+                  : TerminalProgressBar.ofSteps("warmup", job.filesTotal());
+        }
+        if (job.state().isEnd()) {
+          return job;
+        }
+        if (bar.isShown()) {
+          long done = job.bytesTotal() > 0 ? job.bytesDone() : job.filesEnded();
+          bar.show(done, job.filesEnded() + " files, " + rate + WarmupStatusPrinter.failures(job));
+        } else if (!quiet && System.nanoTime() - began > silence) {
+          silence *= 2;
+          System.err.println(
+              totalsPrinted
+                  ? WarmupStatusPrinter.progress(job)
+                      + ", "
+                      + rate
+                      + WarmupStatusPrinter.failures(job)
+                  : "curvefs: job " + id + waitingReason(job));
+        }
+        TimeUnit.MILLISECONDS.sleep(pause);
+        pause = POLL_MILLIS.after(pause);
+      }
+    } finally {
+      bar.close();
+    }
+  }
+
+  /** Explains why the job has no progress to show yet. */
+  private static String waitingReason(WarmupJobStatus job) {
+    return job.state() == WarmupJobState.WAITING
+        ? " is waiting for other jobs to finish: 'curvefs warmup list' shows them"
+        : " is scanning: " + job.filesTotal() + " files so far";
+  }
+
+  private static boolean isCounted(WarmupJobStatus job) {
+    return switch (job.state()) {
+      case WAITING, COUNTING, CANCELLED, BROKEN -> false;
+      case RUNNING, RETRYING, DONE, REFUSED -> true;
+    };
+  }
+
+  private static WarmupJobStatus job(WarmupControlClient mount, int id) throws IOException {
+    Optional<WarmupJobStatus> job;
+    try {
+      job = mount.job(id);
+    } catch (IOException e) {
+      mount.mount().requirePresent();
+      throw e;
+    }
+    if (job.isEmpty()) {
+      mount.mount().requirePresent();
+      throw new IOException("job " + id + " no longer exists at " + mount.mount().root());
+    }
+    return job.get();
+  }
+}

@@ -1,0 +1,235 @@
+package io.curvefs.cli.cache;
+
+import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import java.io.BufferedOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+
+/** Formats and prints the status and results of warmup jobs. */
+final class WarmupStatusPrinter {
+  /**
+   * The maximum number of failures printed to standard error; {@code --failed-to} lists all of
+   * them.
+   */
+  private static final int NAMED_MAX = 20;
+
+  private static final int JSON_NAMES_MAX = 10_000;
+  private static final double MILLIS = 1000;
+
+  private WarmupStatusPrinter() {}
+
+  /** Formats the progress, such as {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
+  static String progress(WarmupJobStatus job) {
+    String done = ByteSize.text((double) job.bytesDone());
+    String all = ByteSize.text((double) job.bytesTotal());
+    return "%s of %s files, %s of %s"
+        .formatted(job.filesEndedOfTotal(), job.filesTotal(), done, all);
+  }
+
+  /** Formats the rate since the job started, and the remaining time at that rate. */
+  static String rate(WarmupJobStatus job) {
+    return rate(job.runningMillis(), job.bytesDone(), job.filesEnded(), job);
+  }
+
+  /** Formats the rate since an earlier status, and the remaining time at that rate. */
+  static String rate(WarmupJobStatus before, WarmupJobStatus job) {
+    return rate(
+        job.runningMillis() - before.runningMillis(),
+        // can decrease, because failed files are recounted on retry
+        Math.max(0, job.bytesDone() - before.bytesDone()),
+        Math.max(0, job.filesEnded() - before.filesEnded()),
+        job);
+  }
+
+  private static String rate(long millis, long bytesDone, long filesEnded, WarmupJobStatus job) {
+    double seconds = Math.max(1, millis) / MILLIS;
+    double rate = bytesDone / seconds;
+    double files = filesEnded / seconds;
+    String left = "";
+    long bytesLeft = job.bytesTotal() - job.bytesDone();
+    long filesLeft = job.filesTotal() - job.filesEndedOfTotal();
+    if (bytesLeft > 0 && rate > 0) {
+      left = ", " + DurationFormat.formatRunTime((long) (bytesLeft / rate)) + " left";
+    } else if (filesLeft > 0 && files > 0) {
+      left = ", " + DurationFormat.formatRunTime((long) (filesLeft / files)) + " left";
+    }
+    return "%s/s, %.0f files/s%s".formatted(ByteSize.text(rate), files, left);
+  }
+
+  static String state(WarmupJobStatus job) {
+    return job.state().name().toLowerCase(Locale.ROOT);
+  }
+
+  /** Formats a job as one line. */
+  static String line(WarmupJobStatus job) {
+    return "%-5d %-6s %-9s %-9s %s%s  %s"
+        .formatted(
+            job.id(),
+            job.request().kind().name().toLowerCase(Locale.ROOT),
+            job.request().storage().name().toLowerCase(Locale.ROOT),
+            state(job),
+            progress(job),
+            failures(job),
+            TerminalEscaper.escape(job.request().title()));
+  }
+
+  /** Returns the failure count as a suffix for other text; empty if there are no failures. */
+  static String failures(WarmupJobStatus job) {
+    return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
+  }
+
+  /** Prints a job's result to standard output, and its failures to standard error. */
+  static void printResult(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+    if (job.state() == WarmupJobState.DONE) {
+      System.out.printf(
+          "cached %d files (%s; %s transferred), failed %d, skipped %d, in %s%n",
+          job.filesCached(),
+          ByteSize.text((double) job.bytesDone()),
+          ByteSize.text((double) job.bytesMoved()),
+          job.filesFailed(),
+          job.filesSkipped(),
+          DurationFormat.formatRunTime(job.runningMillis() / (long) MILLIS));
+    } else {
+      System.out.println(
+          "job " + job.id() + " is " + state(job) + ": " + progress(job) + " were done");
+    }
+    if (!job.message().isEmpty()) {
+      System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
+    }
+    if (job.filesFailed() > 0) {
+      printFailures(mount, job);
+    }
+  }
+
+  /** Receives files by their paths on this host, and returns false to stop. */
+  @FunctionalInterface
+  private interface FileOutcomeVisitor {
+    boolean accept(byte[] path, String reason) throws IOException;
+  }
+
+  /** Visits the failed or skipped files. Returns false if the visitor stopped early. */
+  private static boolean visit(
+      WarmupControlClient mount,
+      WarmupJobStatus job,
+      ResultPageSource source,
+      FileOutcomeVisitor visitor)
+      throws IOException {
+    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
+    long offset = 0;
+    do {
+      WarmupJobScheduler.ResultPage records = source.read(job.id(), offset);
+      for (int i = 0; i < records.paths().size(); i++) {
+        byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
+        if (!visitor.accept(path, records.reasons().get(i))) {
+          return false;
+        }
+      }
+      offset = records.next();
+    } while (offset != 0);
+    return true;
+  }
+
+  private static void printFailures(WarmupControlClient mount, WarmupJobStatus job)
+      throws IOException {
+    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
+    WarmupJobScheduler.ResultPage records = mount.failed(job.id(), 0);
+    int named = Math.min(NAMED_MAX, records.paths().size());
+    for (int i = 0; i < named; i++) {
+      byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
+      System.err.println("failed: " + text(path) + ": " + records.reasons().get(i));
+    }
+    if (job.filesFailed() > named) {
+      System.err.println(
+          "... and %s more: 'curvefs warmup status %s --mount %s --failed-to FILE' lists them"
+              .formatted(job.filesFailed() - named, job.id(), mount.mount().root()));
+    }
+  }
+
+  private static String text(byte[] path) {
+    return TerminalEscaper.escape(new String(path, StandardCharsets.UTF_8));
+  }
+
+  /** Prints the skipped files to standard output. */
+  static void printSkipped(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+    visit(
+        mount,
+        job,
+        mount::skipped,
+        (path, reason) -> {
+          System.out.println("skipped: " + text(path) + ": " + reason);
+          return true;
+        });
+  }
+
+  /**
+   * Writes the failed files in the format of {@code --filelist}.
+   *
+   * @param nulls separate them with NULs instead of newlines
+   */
+  static void writeFailedList(
+      WarmupControlClient mount, WarmupJobStatus job, Path file, boolean nulls) throws IOException {
+    FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).indexOf('\n') < 0;
+    boolean hasNewlineInName = !nulls && !visit(mount, job, mount::failed, hasNoNewline);
+    try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
+      visit(
+          mount,
+          job,
+          mount::failed,
+          (path, reason) -> {
+            out.write(path);
+            out.write(nulls || hasNewlineInName ? 0 : '\n');
+            return true;
+          });
+    }
+    if (hasNewlineInName) {
+      System.err.println(
+          "curvefs: a name contains a newline, so "
+              + file
+              + " is NUL-separated; pass it with --filelist and --null");
+    }
+  }
+
+  /** Returns the job and its first 10,000 failed and skipped files as JSON. */
+  static JsonObject json(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+    return new JsonObject()
+        .with("mount", FileNameCodec.of(mount.mount().root()))
+        .with("job", job)
+        .with("failed", names(mount, job, mount::failed))
+        .with("skipped", names(mount, job, mount::skipped));
+  }
+
+  private static List<Map<String, String>> names(
+      WarmupControlClient mount, WarmupJobStatus job, ResultPageSource source) throws IOException {
+    List<Map<String, String>> all = new ArrayList<>();
+    visit(
+        mount,
+        job,
+        source,
+        (path, reason) -> {
+          all.add(Map.of("path", new String(path, StandardCharsets.UTF_8), "reason", reason));
+          return all.size() < JSON_NAMES_MAX;
+        });
+    return all;
+  }
+
+  /** Returns the command's exit status for a job that has ended. */
+  static int exitStatus(WarmupJobStatus job) {
+    return job.state() == WarmupJobState.DONE && job.filesFailed() == 0 ? 0 : 1;
+  }
+}

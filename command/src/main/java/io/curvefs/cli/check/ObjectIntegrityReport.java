@@ -1,0 +1,134 @@
+package io.curvefs.cli.check;
+
+import io.curvefs.cli.inspect.InodeWithPaths;
+import io.curvefs.cli.inspect.SessionlessFileSystemReader;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import java.io.IOException;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.stream.Collectors;
+
+/**
+ * The result of checking a file system's objects in its bucket.
+ *
+ * @param files the damaged files, sorted by path
+ * @param wereRead whether the objects' data was read and verified
+ */
+record ObjectIntegrityReport(
+    String fileSystem,
+    ObjectIntegrityCheck.BucketCheckResult findings,
+    List<InodeWithPaths> files,
+    boolean wereRead) {
+  static ObjectIntegrityReport of(SessionlessFileSystemReader reader, boolean read)
+      throws IOException {
+    UncachedMetadataReader reads = new UncachedMetadataReader(reader);
+    try (ObjectStore store = reader.openBucket("its space allocation is checked instead");
+        ProgressLine bars = new ProgressLine()) {
+      ObjectIntegrityCheck.BucketCheckResult findings =
+          new ObjectIntegrityCheck(reads, store, read, bars::showTask).run();
+      List<Long> damaged =
+          findings.damages().stream().map(each -> each.file().value()).distinct().toList();
+      return new ObjectIntegrityReport(
+          reads.fileSystem().getName(),
+          findings,
+          InodeWithPaths.all(reads, damaged, bars::showTask),
+          read);
+    }
+  }
+
+  boolean isConsistent() {
+    return findings.damaged() == 0;
+  }
+
+  private Map<Long, List<ObjectIntegrityCheck.DamagedObject>> byFile() {
+    return findings.damages().stream()
+        .sorted(Comparator.comparingLong(ObjectIntegrityCheck.DamagedObject::offset))
+        .collect(Collectors.groupingBy(damage -> damage.file().value()));
+  }
+
+  /** Returns the JSON output. */
+  JsonObject toJson() {
+    Map<Long, List<ObjectIntegrityCheck.DamagedObject>> damages = byFile();
+    return new JsonObject()
+        .with("file_system", fileSystem)
+        .with("sound", isConsistent())
+        .with("files", findings.files())
+        .with("objects", findings.objects())
+        .with("size_bytes", findings.bytes())
+        .with("read_bytes", findings.bytesRead())
+        .with("damaged_objects", findings.damaged())
+        .with(
+            "damaged_files",
+            files.stream()
+                .map(
+                    file ->
+                        file.toJson()
+                            .with(
+                                "objects",
+                                damages.getOrDefault(file.id(), List.of()).stream()
+                                    .map(ObjectIntegrityReport::toJson)
+                                    .toList()))
+                .toList());
+  }
+
+  private static JsonObject toJson(ObjectIntegrityCheck.DamagedObject damage) {
+    return new JsonObject()
+        .with("object", ObjectKeys.block(damage.object()))
+        .with("problem", damage.problem().name().toLowerCase(Locale.ROOT))
+        .with("offset_bytes", damage.offset())
+        .with("length_bytes", damage.length())
+        .with("expected_bytes", damage.object().blockLength())
+        .with("found_bytes", damage.foundBytes());
+  }
+
+  void print() {
+    Map<Long, List<ObjectIntegrityCheck.DamagedObject>> damages = byFile();
+    for (InodeWithPaths file : files) {
+      for (ObjectIntegrityCheck.DamagedObject damage : damages.getOrDefault(file.id(), List.of())) {
+        System.out.printf(
+            "%s: %d bytes at offset %d: %s %s%n",
+            file,
+            damage.length(),
+            damage.offset(),
+            ObjectKeys.block(damage.object()),
+            problem(damage));
+      }
+    }
+    if (findings.damaged() > findings.damages().size()) {
+      System.out.printf("and %d more%n", findings.damaged() - findings.damages().size());
+    }
+    System.out.printf(
+        "%d files need %d objects of %s%n",
+        findings.files(), findings.objects(), ByteSize.text((double) findings.bytes()));
+    if (isConsistent()) {
+      System.out.printf(
+          "'%s' is consistent: every object exists, %s%n",
+          fileSystem,
+          wereRead
+              ? "and matches its checksum"
+              : "with the right length; --read verifies the data");
+    } else {
+      System.out.printf(
+          "'%s' is NOT consistent: damaged objects: %d. Restore them in the bucket from a"
+              + " backup or an older object version, or rewrite those files%n",
+          fileSystem, findings.damaged());
+    }
+  }
+
+  private static String problem(ObjectIntegrityCheck.DamagedObject damage) {
+    return switch (damage.problem()) {
+      case MISSING -> "is missing";
+      case WRONG_LENGTH ->
+          "has %d bytes instead of %d"
+              .formatted(damage.foundBytes(), damage.object().blockLength());
+      case CORRUPT -> "does not match its checksum";
+    };
+  }
+}

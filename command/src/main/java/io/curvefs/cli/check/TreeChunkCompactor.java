@@ -1,0 +1,330 @@
+package io.curvefs.cli.check;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.inspect.ParallelTreeLister;
+import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.id.SliceId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.SliceCopier;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Rewrites each chunk of a tree into the fewest objects that hold its visible data. The data passes
+ * through this host, and the metaservers delete the old objects. Concurrent writes take precedence
+ * over the compacted data. Not thread-safe; single use.
+ */
+public final class TreeChunkCompactor {
+  /** The maximum number of failures that are listed individually. All are counted. */
+  private static final int FAILURES_MAX = 100;
+
+  /** Each thread buffers up to 20 MiB. */
+  private static final int THREADS = 4;
+
+  private static final long COUNTER_MAX = 0xFFFF_FFFFL;
+
+  /** The outcome for a chunk. */
+  public enum ChunkOutcome {
+    /** Already compact. */
+    COMPACT,
+    /** Rewritten, or would be in a dry run. */
+    REWRITTEN,
+    /** Skipped, because it may share objects with clones and a rewrite would use extra space. */
+    SHARED,
+    /** Concurrently truncated, deleted or compacted. */
+    CHANGED,
+    /** An object that it references is missing or damaged. */
+    FAILED
+  }
+
+  /** A number of objects and their total size. */
+  public record ObjectFootprint(long objects, long bytes) {
+    static ObjectFootprint of(List<Extent> extents) {
+      long[] sums = {0, 0};
+      ReferencedObjectSet.of(extents)
+          .forEach(
+              (slice, block, length) -> {
+                sums[0]++;
+                sums[1] += length;
+              });
+      return new ObjectFootprint(sums[0], sums[1]);
+    }
+
+    ObjectFootprint plus(ObjectFootprint more) {
+      return new ObjectFootprint(objects + more.objects, bytes + more.bytes);
+    }
+  }
+
+  /** Why a chunk of a file could not be compacted. */
+  public record ChunkFailure(InodeId file, long offset, String reason) {}
+
+  /**
+   * The result for one chunk.
+   *
+   * @param failure null unless it failed
+   */
+  private record ChunkCompactionResult(
+      ChunkOutcome result,
+      ObjectFootprint before,
+      ObjectFootprint after,
+      long copiedBytes,
+      @Nullable ChunkFailure failure) {
+    static ChunkCompactionResult unchanged(ChunkOutcome result, ObjectFootprint stored) {
+      return new ChunkCompactionResult(result, stored, stored, 0, null);
+    }
+  }
+
+  private final UncachedMetadataReader reads;
+  private final ObjectStore store;
+  private final @Nullable NamespaceClient namespace;
+  private final boolean includesShared;
+  private final TaskProgressListener progress;
+  private final String fsUuid;
+  private final Queue<SliceCopier> copies = new ConcurrentLinkedQueue<>();
+
+  /**
+   * Starts at the current time, as the slice counters of mounts do, because a session ID may be
+   * reused.
+   */
+  private final AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
+
+  private final Map<ChunkOutcome, Long> chunks = new EnumMap<>(ChunkOutcome.class);
+  private final List<ChunkFailure> failures = new ArrayList<>();
+  private ObjectFootprint before = new ObjectFootprint(0, 0);
+  private ObjectFootprint after = new ObjectFootprint(0, 0);
+  private long files;
+  private long copiedBytes;
+  private long total;
+
+  /**
+   * Creates a compaction.
+   *
+   * @param namespace a client with a session; null for a dry run
+   * @param includesShared whether to also rewrite the chunks of clones and their originals
+   */
+  public TreeChunkCompactor(
+      UncachedMetadataReader reads,
+      ObjectStore store,
+      @Nullable NamespaceClient namespace,
+      boolean includesShared,
+      TaskProgressListener progress) {
+    this.reads = reads;
+    this.store = store;
+    this.namespace = namespace;
+    this.includesShared = includesShared;
+    this.progress = progress;
+    this.fsUuid = reads.fileSystem().getUuid();
+  }
+
+  /** Returns the number of regular files examined. */
+  public long files() {
+    return files;
+  }
+
+  public long chunks(ChunkOutcome result) {
+    return chunks.getOrDefault(result, 0L);
+  }
+
+  /** Returns the objects that all chunks referenced before the compaction. */
+  public ObjectFootprint before() {
+    return before;
+  }
+
+  public ObjectFootprint after() {
+    return after;
+  }
+
+  public long copiedBytes() {
+    return copiedBytes;
+  }
+
+  /** Returns the first {@link #FAILURES_MAX} failures. */
+  public List<ChunkFailure> failures() {
+    return Collections.unmodifiableList(failures);
+  }
+
+  /**
+   * Compacts a tree.
+   *
+   * @param top a directory or a single file
+   */
+  public void run(Inode top) throws IOException {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
+      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line =
+          threads.new OrderedPipeline<>(this::count);
+      if (top.getType() != FileType.DIRECTORY) {
+        total = ChunkLayout.chunkCount(top.getAllocated());
+        compact(List.of(top), line);
+      } else {
+        total = top.getId() == InodeId.ROOT.value() ? reads.count() : 0;
+        ParallelTreeLister.TreeVisitor<Inode> visitor =
+            new ParallelTreeLister.TreeVisitor<>() {
+              @Override
+              public Inode directory(Inode parent, ByteString name) {
+                return parent;
+              }
+
+              @Override
+              public void files(Inode parent, List<Inode> some) throws IOException {
+                compact(some, line);
+              }
+            };
+        new ParallelTreeLister<>(reads, visitor, TaskProgressListener.NONE)
+            .walk(new InodeId(top.getId()), top);
+      }
+      line.finish();
+    }
+  }
+
+  private void compact(
+      List<Inode> some, ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
+      throws IOException {
+    List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
+    files += regular.size();
+    reads.chunks(regular, (file, chunk) -> consider(file, chunk, line));
+  }
+
+  private void consider(
+      InodeId file,
+      IndexedChunk chunk,
+      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
+      throws IOException {
+    List<Extent> extents = chunk.getChunk().getExtentsList();
+    List<Extent> visible = VisibleExtents.of(extents).flattened();
+    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+    ObjectFootprint now = ObjectFootprint.of(extents);
+    ObjectFootprint least =
+        new ObjectFootprint((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
+    boolean needsCopy = !ObjectFootprint.of(visible).equals(least);
+    NamespaceClient changing = namespace;
+    ChunkCompactionResult expected =
+        new ChunkCompactionResult(ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, null);
+    if (now.equals(least)) {
+      count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
+    } else if (needsCopy && chunk.getChunk().getShared() && !includesShared) {
+      count(ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
+    } else if (changing == null) {
+      count(expected);
+    } else {
+      ReplaceExtents.Builder replace =
+          ReplaceExtents.newBuilder()
+              .setInode(file.value())
+              .setIndex(chunk.getIndex())
+              .addAllBefore(extents);
+      line.add(() -> rewrite(changing, replace, visible, expected));
+    }
+  }
+
+  private void count(ChunkCompactionResult done) {
+    chunks.merge(done.result, 1L, Long::sum);
+    before = before.plus(done.before);
+    after = after.plus(done.after);
+    copiedBytes += done.copiedBytes;
+    if (done.failure != null && failures.size() < FAILURES_MAX) {
+      failures.add(done.failure);
+    }
+    progress.show(
+        "compacting chunks", chunks.values().stream().mapToLong(each -> each).sum(), total);
+  }
+
+  /**
+   * Rewrites one chunk, on any thread. New objects are deleted only if they are certainly not
+   * committed.
+   */
+  private ChunkCompactionResult rewrite(
+      NamespaceClient changing,
+      ReplaceExtents.Builder replace,
+      List<Extent> visible,
+      ChunkCompactionResult expected)
+      throws IOException {
+    SessionId session = changing.meta().session();
+    List<Extent> written = List.of();
+    try {
+      if (expected.copiedBytes > 0) {
+        SliceId slice = SliceId.of(session, 1 + counter.getAndIncrement() % COUNTER_MAX);
+        written = SliceCopier.remap(visible, slice);
+        copy(visible, slice);
+      }
+      changing.compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
+      return expected;
+    } catch (ObjectStoreException e) {
+      if (e.kind() != ObjectStoreException.Kind.NOT_FOUND
+          && e.kind() != ObjectStoreException.Kind.CORRUPT) {
+        throw e;
+      }
+      delete(written);
+      return unreadable(replace, expected.before, String.valueOf(e.getMessage()));
+    } catch (ErrorCodeException e) {
+      if (!List.of(ErrorCode.CHANGED, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
+          .contains(e.errorCode())) {
+        throw e;
+      }
+      delete(written);
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
+        throw new IOException(UncachedMetadataReader.UPGRADE, e);
+      }
+      return ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, expected.before);
+    }
+  }
+
+  private void copy(List<Extent> visible, SliceId slice) throws IOException {
+    SliceCopier copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopier::new);
+    copy.write(store, fsUuid, visible, slice, () -> {});
+    copies.add(copy); // not reused after a failure: a PUT may still be reading its buffer
+  }
+
+  /**
+   * Classifies an unreadable object. It is not a failure if the chunk has changed, which deletes
+   * its old objects.
+   */
+  private ChunkCompactionResult unreadable(
+      ReplaceExtents.Builder replace, ObjectFootprint stored, String reason) throws IOException {
+    InodeId file = new InodeId(replace.getInode());
+    boolean isSame =
+        reads.chunks(file, replace.getIndex(), 1).stream()
+            .anyMatch(now -> now.getChunk().getExtentsList().equals(replace.getBeforeList()));
+    return isSame
+        ? new ChunkCompactionResult(
+            ChunkOutcome.FAILED,
+            stored,
+            stored,
+            0,
+            new ChunkFailure(file, (long) replace.getIndex() * ChunkLayout.CHUNK_BYTES, reason))
+        : ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, stored);
+  }
+
+  private void delete(List<Extent> written) throws IOException {
+    List<String> keys = new ArrayList<>();
+    ReferencedObjectSet.of(written)
+        .forEach(
+            (slice, block, length) -> keys.add(ObjectKeys.block(fsUuid, slice, block, length)));
+    store.delete(keys);
+  }
+}

@@ -1,0 +1,75 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.fs.BucketAddressingOption;
+import io.curvefs.cli.fs.BucketCredentialOptions;
+import io.curvefs.proto.ObjectStoreConfig;
+import java.util.Locale;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/**
+ * Options for the current location of a dump's objects. Unset options default to the values in the
+ * dump.
+ */
+final class DumpBucketLocationOptions {
+  @Option(
+      names = "--bucket",
+      paramLabel = "BUCKET",
+      description = "Bucket name. Default: as in the dump")
+  private @Nullable String bucket;
+
+  @Option(
+      names = "--endpoint",
+      paramLabel = "URL",
+      description =
+          "S3 endpoint; if empty, the AWS endpoint of the region. Default: as in the dump")
+  private @Nullable String endpoint;
+
+  @Option(
+      names = "--region",
+      paramLabel = "REGION",
+      description = "S3 region. Default: as in the dump")
+  private @Nullable String region;
+
+  @Mixin private BucketAddressingOption addressing;
+
+  @Mixin private BucketCredentialOptions keys;
+
+  /**
+   * Merges the options with the dump's bucket settings.
+   *
+   * @param kept supplies the access keys if none are given
+   */
+  ObjectStoreConfig config(DumpHeader.DumpedBucket dumped, ObjectStoreConfig kept) {
+    keys.requirePair();
+    boolean given = !keys.access().isEmpty();
+    ObjectStoreConfig.Builder store =
+        ObjectStoreConfig.newBuilder()
+            .setBucket(bucket == null ? dumped.name() : bucket)
+            .setEndpoint(endpoint == null ? dumped.endpoint() : endpoint)
+            .setRegion(region == null ? dumped.region() : region)
+            .setAccessKey(given ? keys.access() : kept.getAccessKey())
+            .setSecretKey(given ? keys.secret() : kept.getSecretKey());
+    Boolean virtualHost = addressing.virtualHost();
+    if (virtualHost != null) {
+      store.setVirtualHost(virtualHost);
+    } else if (isSameBucket(dumped, store.build())) {
+      store.setVirtualHost(dumped.virtualHost());
+    }
+    return store.build();
+  }
+
+  /**
+   * Returns whether the endpoint and bucket name match the dump's. A different name may still lead
+   * to the same objects.
+   */
+  static boolean isSameBucket(DumpHeader.DumpedBucket dumped, ObjectStoreConfig store) {
+    return normalizedLocation(dumped.endpoint(), dumped.name())
+        .equals(normalizedLocation(store.getEndpoint(), store.getBucket()));
+  }
+
+  static String normalizedLocation(String endpoint, String bucket) {
+    return endpoint.toLowerCase(Locale.ROOT).replaceAll("^https?://|/+$", "") + "/" + bucket;
+  }
+}

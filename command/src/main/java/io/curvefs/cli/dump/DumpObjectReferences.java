@@ -1,0 +1,249 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.objectstore.DataObjectKey;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.ReferencedObjectSet;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.Arrays;
+import java.util.BitSet;
+import java.util.HashSet;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.function.LongConsumer;
+import java.util.stream.IntStream;
+import java.util.stream.LongStream;
+
+/**
+ * The objects that a dump's files reference: which are shared, which are missing from the bucket,
+ * and their highest IDs. Uses 8 bytes per object. Not thread-safe.
+ */
+public final class DumpObjectReferences {
+  private static final int KEYS_PER_PAGE = 1000;
+  private static final int LISTINGS_AT_ONCE = 8;
+
+  /**
+   * The number of prefixes over which {@link ObjectKeys} spreads blocks. Each is listed separately.
+   */
+  private static final int PREFIXES = 256;
+
+  /** See {@link io.curvefs.id.SliceId}. */
+  private static final long BY_LEADER = 1L << 62;
+
+  private static final int LOG_INDEX_BITS = 18;
+  private static final int SECONDS_MASK = (1 << 30) - 1;
+
+  /** The sorted fingerprints of the referenced objects. */
+  private final long[] needed;
+
+  /** The sorted IDs of the slices that more than one file references. */
+  private final long[] shared;
+
+  private final BitSet found = new BitSet();
+  private long foundCount;
+  private int sessionMax;
+  private int leaderSecondsMax;
+
+  private DumpObjectReferences(long[] needed, long[] shared, int sessionMax) {
+    this.needed = needed;
+    this.shared = shared;
+    this.sessionMax = sessionMax;
+  }
+
+  /** Collects the objects from a dump's entries, which must arrive in order. */
+  static final class ObjectCollector {
+    private final LongStream.Builder blocks = LongStream.builder();
+
+    /** Each slice ID, once per chunk that references it. */
+    private final LongStream.Builder slices = LongStream.builder();
+
+    private final Set<Long> slicesOfChunk = new HashSet<>();
+    private int chunk;
+
+    void add(DumpEntry entry) {
+      if (entry instanceof DumpEntry.InodeEntry) {
+        slicesOfChunk.clear();
+      } else if (entry instanceof DumpEntry.ExtentsEntry extents) {
+        for (DumpEntry.ChunkExtent piece : extents.pieces()) {
+          if (piece.chunk() != chunk) {
+            chunk = piece.chunk();
+            slicesOfChunk.clear();
+          }
+          if (slicesOfChunk.add(piece.extent().getSlice())) {
+            slices.add(piece.extent().getSlice());
+          }
+          forEachBlock(piece.extent(), blocks);
+        }
+      }
+    }
+
+    DumpObjectReferences end(int nextSession) {
+      long[] all = sorted(slices);
+      long[] twice =
+          IntStream.range(1, all.length)
+              .filter(i -> all[i] == all[i - 1])
+              .mapToLong(i -> all[i])
+              .toArray();
+      DumpObjectReferences objects =
+          new DumpObjectReferences(distinct(sorted(blocks)), twice, nextSession - 1);
+      Arrays.stream(all).forEach(objects::updateHighestIds);
+      return objects;
+    }
+
+    private static long[] sorted(LongStream.Builder values) {
+      long[] all = values.build().toArray();
+      Arrays.sort(all);
+      return all;
+    }
+
+    private static long[] distinct(long[] sorted) {
+      int count = 0;
+      for (long value : sorted) {
+        if (count == 0 || sorted[count - 1] != value) {
+          sorted[count++] = value;
+        }
+      }
+      return count == sorted.length ? sorted : Arrays.copyOf(sorted, count);
+    }
+  }
+
+  private static void forEachBlock(Extent extent, LongConsumer fingerprints) {
+    ReferencedObjectSet blocks = new ReferencedObjectSet();
+    blocks.add(extent);
+    blocks.forEach(
+        (slice, index, length) -> fingerprints.accept(fingerprint(slice, index, length)));
+  }
+
+  /**
+   * Hashes an object's identity. Two objects collide with a probability of 2^-64, in which case a
+   * missing one goes unnoticed.
+   */
+  private static long fingerprint(long slice, int index, int length) {
+    long mixed = (slice ^ (slice >>> 30)) * 0xBF58_476D_1CE4_E5B9L; // the last step of SplitMix64
+    mixed = (mixed ^ (mixed >>> 27)) * 0x94D0_49BB_1331_11EBL;
+    return (mixed ^ (mixed >>> 31)) + ((long) index << Integer.SIZE) + length;
+  }
+
+  private void updateHighestIds(long slice) {
+    if ((slice & BY_LEADER) == 0) {
+      sessionMax = Math.max(sessionMax, (int) (slice >>> Integer.SIZE));
+    } else {
+      leaderSecondsMax =
+          Math.max(leaderSecondsMax, (int) (slice >>> LOG_INDEX_BITS) & SECONDS_MASK);
+    }
+  }
+
+  /**
+   * Lists all objects of the file system and marks the referenced ones as found. Unreferenced
+   * objects also count toward the highest IDs.
+   *
+   * @param progress receives the number of referenced objects found
+   */
+  public void findIn(ObjectStore store, String uuid, LongConsumer progress) throws IOException {
+    ExecutorService threads = Executors.newFixedThreadPool(LISTINGS_AT_ONCE);
+    try {
+      Queue<PendingListing> listings = new ArrayDeque<>();
+      int begun = 0;
+      while (begun < PREFIXES || !listings.isEmpty()) {
+        while (begun < PREFIXES && listings.size() < LISTINGS_AT_ONCE) {
+          String prefix = ObjectKeys.data(uuid) + "%02x/".formatted(begun++);
+          listings.add(
+              new PendingListing(
+                  prefix, threads.submit(() -> store.list(prefix, null, KEYS_PER_PAGE))));
+        }
+        PendingListing listing = listings.remove();
+        ObjectListPage page = listing.await();
+        if (page.more()) {
+          listings.add(
+              new PendingListing(
+                  listing.prefix,
+                  threads.submit(() -> store.list(listing.prefix, page.next(), KEYS_PER_PAGE))));
+        }
+        page.objects().forEach(this::markFound);
+        progress.accept(foundCount);
+      }
+    } finally {
+      threads.shutdownNow();
+    }
+  }
+
+  /** A list request in flight. */
+  private record PendingListing(String prefix, Future<ObjectListPage> page) {
+    ObjectListPage await() throws IOException {
+      try {
+        return page.get();
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw ObjectStoreException.interrupted("listing '" + prefix + "'", e);
+      } catch (ExecutionException e) {
+        throw new IOException(Objects.requireNonNullElse(e.getCause(), e).getMessage(), e);
+      }
+    }
+  }
+
+  private void markFound(ObjectListPage.ListedObject item) {
+    DataObjectKey block = ObjectKeys.parseBlock(item.key()).orElse(null);
+    if (block == null) {
+      return;
+    }
+    updateHighestIds(block.sliceId());
+    long print = fingerprint(block.sliceId(), block.blockIndex(), block.blockLength());
+    int at = Arrays.binarySearch(needed, print);
+    if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
+      found.set(at);
+      foundCount++;
+    }
+  }
+
+  public long count() {
+    return needed.length;
+  }
+
+  /**
+   * Returns the number of objects that {@link #findIn} did not find or found with the wrong length.
+   */
+  public long missing() {
+    return count() - foundCount;
+  }
+
+  /** Returns whether these extents reference a missing object. */
+  public boolean lacks(DumpEntry.ExtentsEntry extents) {
+    LongStream.Builder prints = LongStream.builder();
+    extents.pieces().forEach(piece -> forEachBlock(piece.extent(), prints));
+    return prints
+        .build()
+        .mapToInt(print -> Arrays.binarySearch(needed, print))
+        .anyMatch(at -> at < 0 || !found.get(at));
+  }
+
+  /** Returns whether another file also references a slice of these extents. */
+  boolean areShared(DumpEntry.ExtentsEntry extents) {
+    return extents.pieces().stream()
+        .anyMatch(piece -> Arrays.binarySearch(shared, piece.extent().getSlice()) >= 0);
+  }
+
+  /**
+   * Returns the highest session ID seen. Sessions with higher IDs cannot generate any of these
+   * slice IDs.
+   */
+  public int sessionMax() {
+    return sessionMax;
+  }
+
+  /**
+   * Returns the latest time in slice IDs generated by compaction. Later compactions cannot generate
+   * any of them; see {@link io.curvefs.runtime.time.WallClock#idSeconds}.
+   */
+  public int leaderSecondsMax() {
+    return leaderSecondsMax;
+  }
+}

@@ -1,0 +1,137 @@
+package io.curvefs.cli.dump;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Partition;
+import io.curvefs.proto.PreparedTransaction;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One file system's rows from a {@code MetadataSnapshot}, merged from all Raft groups into a
+ * temporary on-disk store, so that they need not fit in memory. Not thread-safe.
+ */
+final class DumpSnapshotRowStore implements AutoCloseable {
+  private static final long MEMORY_BYTES = 64L << 20;
+
+  /** The log index is used only in the keys of garbage records, which are not read here. */
+  private static final long ANY_LOG_INDEX = 1;
+
+  private final int id;
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES);
+  private final ReplicaRowStore store;
+
+  /** Prepared transactions, kept outside the store because different groups use the same key. */
+  private final List<RowView.Row> prepared = new ArrayList<>();
+
+  private long inodes;
+  private long trashedInodes;
+
+  /**
+   * Creates the temporary store.
+   *
+   * @param directory an empty directory
+   */
+  DumpSnapshotRowStore(int id, Path directory) throws IOException {
+    this.id = id;
+    this.store = ReplicaRowStore.open(directory, resources, damage -> {});
+  }
+
+  /** Returns the prefixes of the keys that {@link #add} needs. */
+  List<ByteString> prefixes() {
+    return Stream.concat(
+            RowKeys.tablesOf(id).stream(),
+            Stream.of(
+                RowKeys.partitions(id),
+                RowKeys.prepared(),
+                RowKeys.decisions(),
+                RowKeys.cluster(),
+                RowKeys.fileSystem(id)))
+        .map(ByteString::copyFrom)
+        .toList();
+  }
+
+  void add(List<BackupRow> rows) {
+    WriteSet changes = new WriteSet(store);
+    byte[] partitions = RowKeys.partitions(id);
+    byte[] parts = RowKeys.prepared();
+    for (BackupRow row : rows) {
+      byte[] key = row.getKey().toByteArray();
+      byte[] value = row.getValue().toByteArray();
+      if (RowKeys.startsWith(key, parts)) {
+        prepared.add(new RowView.Row(key, value));
+        continue;
+      }
+      if (RowKeys.startsWith(key, partitions)) {
+        Partition partition = RowView.parse(value, Partition.parser());
+        inodes += partition.getInodes();
+        trashedInodes += partition.getTrashedInodes();
+      }
+      changes.put(key, value);
+    }
+    store.write(changes);
+  }
+
+  /**
+   * Resolves prepared transactions and returns the namespace; call after all rows are added. A
+   * cross-group transaction that its home group had committed is applied, as the other groups were
+   * about to do. An undecided one is discarded.
+   */
+  NamespaceRows resolveTransactions() {
+    for (RowView.Row row : prepared) {
+      PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
+      if (part.getFileSystem() == id && store.get(RowKeys.decision(part.getId())) != null) {
+        WriteSet changes = new WriteSet(store);
+        changes.put(row.key(), row.value());
+        FinishTransaction.Builder finish =
+            FinishTransaction.newBuilder().setId(part.getId()).setCommit(true);
+        new DataGroupStateMachine()
+            .apply(LogEntry.newBuilder().setFinish(finish).build(), ANY_LOG_INDEX, changes);
+        store.write(changes);
+      }
+    }
+    prepared.clear();
+    return new NamespaceRows(store, id);
+  }
+
+  /** Returns the file system's record, or null if it had been deleted. */
+  @Nullable FileSystem fileSystem() {
+    return store.get(RowKeys.fileSystem(id), FileSystem.parser());
+  }
+
+  /** Returns the next session id; no session of the cluster had this id or a higher one. */
+  int nextSession() {
+    Cluster cluster = store.get(RowKeys.cluster(), Cluster.parser());
+    return cluster == null ? 0 : cluster.getNextSession();
+  }
+
+  /** Returns the number of inodes, excluding those in the trash. */
+  long inodes() {
+    return inodes - trashedInodes;
+  }
+
+  long trashedInodes() {
+    return trashedInodes;
+  }
+
+  @Override
+  public void close() {
+    store.close();
+    resources.close();
+  }
+}

@@ -1,0 +1,114 @@
+package io.curvefs.cli.quota;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.paths.DirectoryPathResolver;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** A subcommand of {@code curvefs quota}. */
+public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
+  /** The error text for metaservers that support neither quotas nor clones. */
+  public static final String UPGRADE =
+      "some metaservers run an older version: upgrade all of them, one at a time, and"
+          + " try again";
+
+  MetaClient open(String subcommand) throws IOException {
+    MetaClient meta = connect(name, "curvefs quota " + subcommand);
+    if (!meta.supportsExtendedFeatures()) {
+      meta.close();
+      throw new IOException("quotas are unavailable because " + UPGRADE);
+    }
+    return meta;
+  }
+
+  public static NamespaceClient namespace(MetaClient meta) {
+    return new NamespaceClient(meta, MetaOptions.DEFAULTS);
+  }
+
+  public static ByteString bytes(String path) {
+    return ByteString.copyFrom(FileNameCodec.bytes(path));
+  }
+
+  /** Formats a path with exactly one slash before each component. */
+  static String displayPath(ByteString path) {
+    return FileNameCodec.names(path).stream()
+        .map(each -> FileNameCodec.of(each.toByteArray()))
+        .collect(Collectors.joining("/", "/", ""));
+  }
+
+  public static String displayPath(String path) {
+    return displayPath(bytes(path));
+  }
+
+  @CanIgnoreReturnValue
+  InodeId directory(MetaClient meta, String path) throws IOException {
+    if (path.isEmpty()) { // an unset shell variable must not select the whole file system
+      throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
+    }
+    try {
+      return new DirectoryPathResolver(namespace(meta)).find(bytes(path));
+    } catch (ErrorCodeException e) {
+      if (!List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.EINVAL).contains(e.errorCode())) {
+        throw e;
+      }
+      throw new IOException(
+          ("%s is not a directory in '%s': paths are relative to the root of the file"
+                  + " system, not of this host, and symbolic links are not followed")
+              .formatted(path, name),
+          e);
+    }
+  }
+
+  @CanIgnoreReturnValue
+  QuotaUse requireQuota(@Nullable QuotaUse use, String path) throws IOException {
+    if (use == null) {
+      throw new IOException(
+          "%s has no quota of its own: 'curvefs quota list %s' shows which directories have one"
+              .formatted(path, name));
+    }
+    return use;
+  }
+
+  static QuotaClient.QuotaUsageReport fetchUsage(MetaClient meta) throws ErrorCodeException {
+    return meta.quotas().count(List.of(), AdminClient.DEFAULT_TIMEOUT);
+  }
+
+  /**
+   * Waits until counting has finished and returns the usage of all quotas. Shows the usage of
+   * {@code watched} as progress.
+   */
+  static Map<InodeId, QuotaUse> awaitUsage(MetaClient meta, InodeId watched) throws IOException {
+    try (ProgressLine progress = new ProgressLine()) {
+      return QuotaCountWaiter.await(
+          () -> fetchUsage(meta),
+          uses -> {
+            QuotaUse use = uses.get(watched);
+            progress.show(
+                use == null
+                    ? "the metaservers are counting"
+                    : "counted %d inodes, %s"
+                        .formatted(use.getInodes(), ByteSize.text((double) use.getBytes())));
+            InterruptibleRunner.sleepUntil(
+                System.nanoTime() + QuotaCountWaiter.POLL_INTERVAL.toNanos());
+          });
+    }
+  }
+}

@@ -1,0 +1,120 @@
+package io.curvefs.cli.quota;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.function.LongConsumer;
+
+/**
+ * Compares a tree's actual usage with the metaservers' quota counters. A walk is not a snapshot, so
+ * a difference is reported only if a second walk confirms it. Not thread-safe.
+ */
+public final class QuotaCounterVerifier {
+  private final MetaClient meta;
+  private final UsageSource sums;
+  private final LongConsumer progress;
+
+  /** Supplies the metaservers' counters once counting has finished. */
+  @FunctionalInterface
+  public interface UsageSource {
+    Map<InodeId, QuotaUse> awaitUsage() throws IOException;
+  }
+
+  /** Whether a quota's counters match the tree. */
+  public enum ComparisonOutcome {
+    RIGHT,
+    WRONG,
+    /** The tree was modified during the walks, so the result is inconclusive. */
+    CHANGING
+  }
+
+  /** A quota's counters and the usage that the walk found. The root's path is empty. */
+  public record QuotaComparison(
+      ByteString path, QuotaUse counted, long bytes, long inodes, ComparisonOutcome outcome) {}
+
+  /**
+   * A directory, and the number of its inodes that are charged to other quotas than those of their
+   * ancestors.
+   */
+  public record MischargedDirectory(InodeId directory, ByteString path, long inodes) {}
+
+  /** The result of a check, with the number of entries examined. */
+  public record QuotaCheckResult(
+      long names, List<QuotaComparison> quotas, List<MischargedDirectory> directories) {
+    public boolean hasDifference() {
+      return !directories.isEmpty()
+          || quotas.stream().anyMatch(one -> one.outcome == ComparisonOutcome.WRONG);
+    }
+  }
+
+  /**
+   * Creates a check.
+   *
+   * @param progress receives the number of entries that a walk has seen
+   */
+  public QuotaCounterVerifier(MetaClient meta, UsageSource sums, LongConsumer progress) {
+    this.meta = meta;
+    this.sums = sums;
+    this.progress = progress;
+  }
+
+  public QuotaCheckResult check(InodeId top, ByteString path) throws IOException {
+    QuotaCheckResult first = walk(top, path);
+    if (first.directories.isEmpty()
+        && first.quotas.stream().allMatch(one -> one.outcome == ComparisonOutcome.RIGHT)) {
+      return first;
+    }
+
+    QuotaCheckResult second = walk(top, path);
+    return new QuotaCheckResult(
+        second.names,
+        second.quotas.stream().map(one -> confirmed(one, first)).toList(),
+        second.directories.stream().filter(first.directories::contains).toList());
+  }
+
+  private static QuotaComparison confirmed(QuotaComparison one, QuotaCheckResult earlier) {
+    return one.outcome != ComparisonOutcome.WRONG || earlier.quotas.contains(one)
+        ? one
+        : new QuotaComparison(
+            one.path, one.counted, one.bytes, one.inodes, ComparisonOutcome.CHANGING);
+  }
+
+  private QuotaCheckResult walk(InodeId top, ByteString path) throws IOException {
+    Map<InodeId, QuotaUse> before = sums.awaitUsage();
+    QuotaUsageScan census =
+        new QuotaUsageScan(new NamespaceClient(meta, MetaOptions.DEFAULTS), progress);
+    census.walk(top, path);
+    Map<InodeId, QuotaUse> after = sums.awaitUsage();
+
+    List<QuotaComparison> quotas = new ArrayList<>();
+    census
+        .sums()
+        .forEach(
+            (directory, found) -> {
+              QuotaUse counted = after.getOrDefault(directory, QuotaUse.getDefaultInstance());
+              ComparisonOutcome outcome = ComparisonOutcome.RIGHT;
+              if (counted.getBytes() != found.bytes() || counted.getInodes() != found.inodes()) {
+                boolean isUnchanged =
+                    counted.equals(before.getOrDefault(directory, QuotaUse.getDefaultInstance()));
+                outcome = isUnchanged ? ComparisonOutcome.WRONG : ComparisonOutcome.CHANGING;
+              }
+              quotas.add(
+                  new QuotaComparison(
+                      found.path(), counted, found.bytes(), found.inodes(), outcome));
+            });
+    List<MischargedDirectory> directories = new ArrayList<>();
+    census
+        .mischarged()
+        .forEach(
+            (directory, strays) ->
+                directories.add(new MischargedDirectory(directory, strays.path(), strays.count())));
+    return new QuotaCheckResult(census.names(), quotas, directories);
+  }
+}

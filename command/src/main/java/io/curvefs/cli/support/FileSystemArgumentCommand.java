@@ -1,0 +1,14 @@
+package io.curvefs.cli.support;
+
+import picocli.CommandLine.Parameters;
+
+/** A command whose first argument is the name of a file system. */
+public abstract class FileSystemArgumentCommand extends MetaServerRequestCommand {
+  @Parameters(index = "0", paramLabel = "NAME", description = "File system name.")
+  public String name;
+
+  @Override
+  public String targetFileSystem() {
+    return name;
+  }
+}

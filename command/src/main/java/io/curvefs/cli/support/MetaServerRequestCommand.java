@@ -1,0 +1,153 @@
+package io.curvefs.cli.support;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.WallClock;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParseResult;
+import picocli.CommandLine.Spec;
+
+/** Base class of commands that send requests to the metaservers. */
+public abstract class MetaServerRequestCommand implements Callable<Integer> {
+  private static final String LOCAL = "127.0.0.1:6700";
+
+  @Option(
+      names = "--meta",
+      paramLabel = "HOST:PORT,...",
+      defaultValue = "${env:CURVEFS_META}",
+      description =
+          "Metaserver addresses. Default: $CURVEFS_META, else the addresses in the given"
+              + " token, else "
+              + LOCAL)
+  private @Nullable String addresses;
+
+  @Option(
+      names = "--token-file",
+      paramLabel = "FILE",
+      description =
+          "File with an authentication token. Default: $CURVEFS_TOKEN, else this host's"
+              + " token files")
+  private @Nullable Path tokenFile;
+
+  @Spec private @Nullable CommandSpec spec;
+
+  /**
+   * Returns an option's value, which may also precede the subcommand: {@code cluster --meta X
+   * close} uses X.
+   */
+  private <T> @Nullable T inheritedOption(String option, @Nullable T otherwise) {
+    for (CommandSpec command = spec; command != null; command = command.parent()) {
+      ParseResult parsed = command.commandLine().getParseResult();
+      if (parsed != null && parsed.hasMatchedOption(option)) {
+        return parsed.matchedOption(option).getValue();
+      }
+    }
+    return otherwise;
+  }
+
+  public TokenSource tokens() {
+    return TokenSource.of(inheritedOption("--token-file", tokenFile));
+  }
+
+  public List<HostPort> metaservers() {
+    String typed = inheritedOption("--meta", addresses);
+    List<String> named = typed == null ? addressesFromToken() : List.of(typed.split(",", -1));
+    return (named.isEmpty() ? List.of(LOCAL) : named).stream().map(HostPort::parse).toList();
+  }
+
+  private List<String> addressesFromToken() {
+    try {
+      return tokens().isExplicit() ? tokens().read().get(0).content().getServersList() : List.of();
+    } catch (IOException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
+  }
+
+  /** Returns the file system that the command applies to; empty for the whole cluster. */
+  public String targetFileSystem() {
+    return "";
+  }
+
+  public AdminClient connect() {
+    return new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
+  }
+
+  /** Like {@link AdminClient#callCoordinator}, over a temporary connection. */
+  public CoordinateReply callCoordinatorOnce(CoordinateRequest.Builder request, Duration timeout)
+      throws IOException {
+    try (AdminClient client = connect()) {
+      return client.callCoordinator(request, timeout);
+    }
+  }
+
+  /**
+   * Opens a session, like a mount without FUSE.
+   *
+   * @param command the name under which the session is listed among the mounts
+   */
+  public MetaClient connect(String fileSystem, String command) throws IOException {
+    return connect(fileSystem, command, tokens());
+  }
+
+  /** Opens a session with the given tokens instead of the command's. */
+  public MetaClient connect(String fileSystem, String command, TokenSource tokens)
+      throws IOException {
+    try {
+      return connect(fileSystem, command, tokens, false);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.EROFS) {
+        throw e;
+      }
+      return connect(fileSystem, command, tokens, true); // the token is read-only
+    }
+  }
+
+  private MetaClient connect(
+      String fileSystem, String command, TokenSource tokens, boolean readOnly)
+      throws ErrorCodeException {
+    try {
+      return MetaClient.connect(
+          metaservers(),
+          fileSystem,
+          Session.newBuilder()
+              .setHost(hostName())
+              .setMountPoint(command)
+              .setReadOnly(readOnly)
+              .setPid(ProcessHandle.current().pid())
+              .build(),
+          MetaOptions.DEFAULTS.with(tokens),
+          CommandTimeouts.SHORT_TIMEOUT,
+          WallClock.SYSTEM,
+          new SimpleMeterRegistry());
+    } catch (ErrorCodeException e) {
+      throw KnownClusters.ofThisUser().explain(e, metaservers());
+    }
+  }
+
+  public static String hostName() {
+    try {
+      return InetAddress.getLocalHost().getHostName();
+    } catch (UnknownHostException e) {
+      return "unknown";
+    }
+  }
+}

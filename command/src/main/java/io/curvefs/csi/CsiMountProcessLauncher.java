@@ -1,0 +1,19 @@
+package io.curvefs.csi;
+
+import io.curvefs.proto.Csi.NodeStageVolumeRequest;
+import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
+import java.io.IOException;
+
+/** Starts and stops the mount processes of a node. They live as long as the stager's container. */
+public interface CsiMountProcessLauncher {
+  /**
+   * Mounts a volume at its staging path, replacing a dead mount. Thread-safe. Idempotent. A failure
+   * may leave the path unmounted.
+   */
+  void stage(NodeStageVolumeRequest request) throws IOException;
+
+  /**
+   * Unmounts a volume, and returns once all written data is in the store. Thread-safe. Idempotent.
+   */
+  void unstage(NodeUnstageVolumeRequest request) throws IOException;
+}

@@ -1,0 +1,239 @@
+package io.curvefs.csi;
+
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.localcluster.DirectoryTrees;
+import io.curvefs.proto.Csi.NodeStageVolumeRequest;
+import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.HostPort;
+import io.grpc.Status;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Stages volumes by running {@code mount.curvefs} as a child of this process. All state is in the
+ * mount table and the state directory, so the process can restart while the mounts keep running:
+ *
+ * <ul>
+ *   <li>{@code staged/PATH}: the volume last mounted at a staging path, and its access mode;
+ *   <li>{@code logs/VOLUME/}: the mount's log, kept unless the mount exited cleanly;
+ *   <li>{@code journals/VOLUME/}: its write-back journal, since mounts cannot share one.
+ * </ul>
+ */
+public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
+  private static final Logger log = LoggerFactory.getLogger(LocalCsiVolumeStager.class);
+
+  /**
+   * The timeout for mount and umount. Both have their own timeouts, except while reading a large
+   * journal.
+   */
+  static final Duration TIMEOUT = Duration.ofMinutes(11);
+
+  /** The names of the mount options that only the driver may set. */
+  private static final List<String> RESERVED_OPTIONS =
+      List.of("subdir", "log_file", "writeback_dir", "token_file", "remount", "ro");
+
+  private final StagerSettings settings;
+  private final CsiSessionFactory sessions;
+  private final PerVolumeLock locks = new PerVolumeLock();
+
+  /**
+   * The stager's configuration.
+   *
+   * @param commands the directory of {@code curvefs} and {@code mount.curvefs}
+   * @param state a directory that outlives the container
+   * @param options default mount options, which a volume can override
+   * @param tokenFile used for calls without a token; if null, mounts use their default token
+   *     locations
+   */
+  public record StagerSettings(
+      List<HostPort> metaservers,
+      Path commands,
+      Path state,
+      List<String> options,
+      @Nullable Path tokenFile) {
+    public StagerSettings {
+      options = CsiVolumeAccess.split(options);
+      for (String option : options) {
+        if (RESERVED_OPTIONS.contains(option.split("=", 2)[0])) {
+          throw new IllegalArgumentException(
+              "the driver sets mount option " + option + " for each volume: omit it");
+        }
+      }
+      CsiVolumeAccess.check(options);
+      if (state.toString().contains(",")) {
+        throw new IllegalArgumentException("option --state-dir cannot contain a comma");
+      }
+    }
+  }
+
+  public LocalCsiVolumeStager(StagerSettings settings, CsiSessionFactory sessions) {
+    this.settings = settings;
+    this.sessions = sessions;
+  }
+
+  @Override
+  public void stage(NodeStageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.path(request.getStagingTargetPath(), "staging_target_path");
+    CsiVolumeAccess access = CsiVolumeAccess.of(request.getVolumeCapability());
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    locks.run(staging, () -> stage(handle, staging, access, request.getSecretsMap()));
+  }
+
+  private void stage(
+      CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, Map<String, String> secrets)
+      throws IOException {
+    String wanted = handle + "\n" + (access.readOnly() ? "ro" : "rw") + "\n";
+    MountTable.MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.ALREADY_EXISTS);
+    if (mounted != null && !NodeMounts.isDead(mounted)) {
+      String staged = readStagingRecord(staging);
+      if (!staged.equals(wanted)) {
+        throw new CsiException(
+            Status.Code.ALREADY_EXISTS,
+            ("%s is already staged with different settings (%s): give each PersistentVolume"
+                    + " its own volumeHandle, LABEL:FSNAME/PATH")
+                .formatted(staging, staged.strip().replace("\n", ", ")));
+      }
+      return;
+    }
+    try (CsiVolumeDirectory directory = new CsiVolumeDirectory(sessions, handle, secrets)) {
+      directory.require(); // fails with a status code, where the mount would only print a message
+    }
+    if (mounted != null) {
+      log.warn(
+          "the mount of {} at {} is dead: staging it again; its log is in {}",
+          handle,
+          staging,
+          logs(handle));
+      NodeMounts.detach(mounted);
+    }
+    if (!Files.isDirectory(staging)) {
+      throw new CsiException(
+          Status.Code.FAILED_PRECONDITION,
+          "the staging path " + staging + " is not a directory: the caller must create it");
+    }
+    Files.createDirectories(settings.state().resolve("staged"));
+    Files.writeString(stagingRecordPath(staging), wanted);
+    mount(handle, staging, access, CsiSessionFactory.token(secrets));
+    log.info("{} is staged at {}", handle, staging);
+  }
+
+  private void mount(CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, String token)
+      throws IOException {
+    List<String> options = new ArrayList<>();
+    options.add("subdir=" + handle.path());
+    options.add("log_file=" + logs(handle).resolve("mount.log"));
+    options.add("writeback_dir=" + journals(handle));
+    if (token.isEmpty() && settings.tokenFile() != null) {
+      options.add("token_file=" + settings.tokenFile());
+    }
+    options.addAll(access.mergedWith(settings.options()));
+    ProcessBuilder mount =
+        NodeCommandRunner.command(
+            settings.commands().resolve("mount.curvefs"),
+            new MountSourceAddress(settings.metaservers(), handle.fileSystem()).display(),
+            staging,
+            "-o",
+            String.join(",", options));
+    if (!token.isEmpty()) {
+      // command-line arguments are visible to all users
+      mount.environment().put(TokenSource.VARIABLE, token);
+    }
+    // Remove the JIT flag that bin/curvefs prepended for this process: it would slow the mount
+    // down.
+    mount
+        .environment()
+        .computeIfPresent(
+            "CURVEFS_JAVA_FLAGS",
+            (name, flags) -> flags.replaceFirst("^-XX:TieredStopAtLevel=1 ", ""));
+    logWarnings(handle, NodeCommandRunner.run(mount, TIMEOUT));
+  }
+
+  @Override
+  public void unstage(NodeUnstageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.path(request.getStagingTargetPath(), "staging_target_path");
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    locks.run(staging, () -> unstage(handle, staging));
+  }
+
+  private void unstage(CsiVolumeHandle handle, Path staging) throws IOException {
+    String staged = readStagingRecord(staging);
+    if (!staged.isEmpty() && !staged.startsWith(handle + "\n")) {
+      return; // this volume is not staged there
+    }
+    MountTable.MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
+    if (mounted != null && NodeMounts.isDead(mounted)) {
+      NodeMounts.detach(mounted);
+      log.warn("the mount of {} was dead; its log is in {}", handle, logs(handle));
+    } else if (mounted != null) {
+      logWarnings(
+          handle,
+          NodeCommandRunner.run(
+              NodeCommandRunner.command(settings.commands().resolve("curvefs"), "umount", staging),
+              TIMEOUT));
+      DirectoryTrees.remove(logs(handle));
+    }
+    if (Files.deleteIfExists(stagingRecordPath(staging))) {
+      warnOfJournal(handle);
+      log.info("{} is unstaged from {}", handle, staging);
+    }
+  }
+
+  private void warnOfJournal(CsiVolumeHandle handle) throws IOException {
+    if (!Files.isDirectory(journals(handle))) {
+      return;
+    }
+    try (Stream<Path> ofFileSystems = Files.list(journals(handle))) {
+      for (Path journal : ofFileSystems.toList()) {
+        long bytes = JournalSegmentDirectory.bytesIn(journal);
+        if (bytes > 0) {
+          log.warn(
+              "up to {} bytes of {} remain in {}: start a pod with this volume on this node to"
+                  + " upload them",
+              bytes,
+              handle,
+              journal);
+        }
+      }
+    }
+  }
+
+  private static void logWarnings(CsiVolumeHandle handle, String warnings) {
+    if (!warnings.isEmpty()) {
+      log.warn("{}: {}", handle, warnings);
+    }
+  }
+
+  /** Reads the record of the volume staged at this path; empty if there is none. */
+  private String readStagingRecord(Path staging) throws IOException {
+    return Files.exists(stagingRecordPath(staging))
+        ? Files.readString(stagingRecordPath(staging))
+        : "";
+  }
+
+  private Path stagingRecordPath(Path staging) {
+    return settings
+        .state()
+        .resolve("staged")
+        .resolve(CsiVolumeHandle.shortened(staging.toString()));
+  }
+
+  private Path logs(CsiVolumeHandle handle) {
+    return settings.state().resolve("logs").resolve(handle.fileName());
+  }
+
+  private Path journals(CsiVolumeHandle handle) {
+    return settings.state().resolve("journals").resolve(handle.fileName());
+  }
+}

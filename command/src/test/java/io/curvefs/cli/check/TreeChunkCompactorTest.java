@@ -1,0 +1,183 @@
+package io.curvefs.cli.check;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.cli.check.TreeChunkCompactor.ChunkOutcome;
+import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.lang.reflect.Proxy;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.locks.Condition;
+import org.junit.jupiter.api.Test;
+import tools.jackson.databind.JsonNode;
+
+/** Compacting on demand, beside a mount that works on. */
+class TreeChunkCompactorTest extends InspectionFixture {
+  private byte[] content;
+
+  /** Too few pieces for the metaservers to compact them. */
+  private InodeId inPieces(InodeId parent, String name) throws IOException {
+    content = random(1, 10_000);
+    InodeId file = write(parent, name, content);
+    for (int i = 0; i < 3; i++) {
+      change(file, 1000 + 2000 * i, 100);
+    }
+    return file;
+  }
+
+  private void change(InodeId file, int offset, int length) throws IOException {
+    byte[] news = random(offset, length);
+    overwrite(file, offset, news);
+    content = Arrays.copyOf(content, Math.max(content.length, offset + length));
+    System.arraycopy(news, 0, content, offset, length);
+  }
+
+  /** Does something when the chunks were read and before they are replaced. */
+  private TreeChunkCompactor compactWhile(InodeId file, Condition meanwhile) throws IOException {
+    ObjectStore interrupted =
+        (ObjectStore)
+            Proxy.newProxyInstance(
+                getClass().getClassLoader(),
+                new Class<?>[] {ObjectStore.class},
+                (proxy, method, arguments) -> {
+                  Object result = method.invoke(store, arguments);
+                  assertThat(!method.getName().equals("putAndWait") || meanwhile.holds()).isTrue();
+                  return result;
+                });
+    try (MetaClient meta = cluster.connect(fileSystem)) {
+      TreeChunkCompactor work =
+          new TreeChunkCompactor(
+              reads,
+              interrupted,
+              new NamespaceClient(meta, MetaOptions.DEFAULTS),
+              false,
+              TaskProgressListener.NONE);
+      work.run(reads.inode(file));
+      return work;
+    }
+  }
+
+  @Test
+  void a_tree_gets_few_objects_with_the_same_bytes_holes_and_times() throws IOException {
+    InodeId tree = directory(root, "tree");
+    InodeId outside = inPieces(root, "outside");
+    InodeId file = inPieces(directory(tree, "below"), "file");
+    change(file, 2 * BLOCK, BLOCK);
+    write(tree, "whole", random(2, 100));
+    Inode before = reads.inode(file);
+    List<String> old = keysOf(file);
+
+    JsonNode dry = curvefs("compact", fileSystem, "/tree", "--dry-run", "--json").json();
+    assertThat(keysOf(file)).isEqualTo(old);
+    JsonNode done = curvefs("compact", fileSystem, "/tree", "--json").json();
+
+    for (JsonNode said : List.of(dry, done)) {
+      assertThat(said.get("files").asInt()).isEqualTo(2);
+      assertThat(said.get("before_objects").asInt()).isEqualTo(6);
+      assertThat(said.get("after_objects").asInt()).isEqualTo(3);
+      assertThat(said.get("copied_bytes").asInt()).isEqualTo(BLOCK + 10_000);
+    }
+    assertThat(keysOf(file)).hasSize(2);
+    assertThat(keysOf(outside)).hasSize(4);
+    assertThat(reads.inode(file)).isEqualTo(before);
+    awaitThat(() -> Collections.disjoint(stored(), old));
+    assertThat(read(file)).isEqualTo(content);
+    assertThat(curvefs("compact", fileSystem, "/tree").out()).contains("nothing was rewritten");
+  }
+
+  @Test
+  void what_is_written_meanwhile_stays_on_top_and_gc_meanwhile_takes_nothing() throws IOException {
+    InodeId file = inPieces(root, "file");
+
+    TreeChunkCompactor work =
+        compactWhile(
+            file,
+            () -> {
+              change(file, 1050, 500); // hides no whole object: metaservers would cut the chunk
+              age();
+              return curvefs("gc", fileSystem, "--delete", "--json")
+                      .json()
+                      .get("session_objects")
+                      .asInt()
+                  == 1;
+            });
+
+    assertThat(work.chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+    assertThat(keysOf(file)).hasSize(2);
+    assertThat(read(file)).isEqualTo(content);
+  }
+
+  @Test
+  void a_file_that_is_cut_meanwhile_stays_cut_and_the_copy_goes() throws IOException {
+    InodeId file = inPieces(root, "file");
+
+    TreeChunkCompactor work =
+        compactWhile(
+            file,
+            () ->
+                vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(2000))
+                        .length()
+                    == 2000);
+
+    assertThat(work.chunks(ChunkOutcome.CHANGED)).isEqualTo(1);
+    assertThat(read(file)).isEqualTo(Arrays.copyOf(content, 2000));
+    awaitThat(() -> Set.copyOf(stored()).equals(Set.copyOf(keysOf(file))));
+  }
+
+  @Test
+  void clones_go_on_sharing_unless_they_are_asked_for() throws IOException {
+    InodeId file = inPieces(root, "file");
+    InodeId clone = cloneTo(file, root, "clone");
+
+    assertThat(curvefs("compact", fileSystem).out()).contains("2 chunks may share objects");
+    assertThat(keysOf(clone)).isEqualTo(keysOf(file));
+
+    assertThat(curvefs("compact", fileSystem, "/clone", "--clones").exit()).isZero();
+    assertThat(keysOf(clone)).hasSize(1);
+    assertThat(read(clone)).isEqualTo(content);
+    assertThat(read(file)).isEqualTo(content);
+  }
+
+  @Test
+  void a_file_that_misses_an_object_is_named_and_the_others_are_compacted() throws IOException {
+    InodeId broken = inPieces(root, "broken");
+    InodeId file = inPieces(root, "file");
+    store.delete(List.of(keysOf(broken).get(1)));
+
+    Said said = curvefs("compact", fileSystem);
+
+    assertThat(said.exit()).isEqualTo(1);
+    assertThat(said.out()).contains("/broken, at offset 0");
+    assertThat(keysOf(broken)).hasSize(4);
+    assertThat(keysOf(file)).hasSize(1);
+  }
+
+  @Test
+  void the_metaserver_refuses_a_compaction_that_would_lose_bytes() throws IOException {
+    InodeId file = inPieces(root, "file");
+    List<Extent> extents = reads.chunks(file, 0, 1).get(0).getChunk().getExtentsList();
+    ReplaceExtents.Builder shorter =
+        ReplaceExtents.newBuilder()
+            .setInode(file.value())
+            .addAllBefore(extents)
+            .addAfter(extents.get(1));
+
+    assertThatThrownBy(() -> mount.namespace.compact(shorter, mount.meta.session()))
+        .hasMessageContaining("data and holes");
+    assertThat(read(file)).isEqualTo(content);
+  }
+}

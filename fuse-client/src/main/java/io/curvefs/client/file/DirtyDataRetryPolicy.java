@@ -1,0 +1,63 @@
+package io.curvefs.client.file;
+
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import java.io.IOException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+
+/**
+ * The retry policy for one file's dirty data: which failures are retried, and the exponential
+ * backoff of background retries. The file's lock guards it.
+ */
+public final class DirtyDataRetryPolicy {
+  private static final ExponentialBackoff BACKOFF_NANOS =
+      new ExponentialBackoff(TimeUnit.MILLISECONDS.toNanos(500), TimeUnit.SECONDS.toNanos(8));
+
+  private final LongSupplier nanoTime;
+
+  /** The current backoff; 0 if nothing has failed since the last {@link #reset}. */
+  private long pauseNanos;
+
+  private long failedAt;
+
+  public DirtyDataRetryPolicy(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+  }
+
+  /**
+   * Whether the data must be dropped: the file is gone, its lock was lost, or a retry could
+   * overwrite newer data. Errors of the object store and of devices never are permanent.
+   */
+  public static boolean isPermanent(IOException failure) {
+    return failure instanceof ErrorCodeException refused
+        && switch (refused.errorCode()) {
+          case EIO, ENOENT, ESTALE, EINVAL, EFBIG, CHANGED, BAD_REQUEST, NO_SUCH_FILE_SYSTEM ->
+              true;
+          default -> false;
+        };
+  }
+
+  /** Starts the next, longer pause. Failures during a pause count as one. */
+  public void failed() {
+    if (!isPaused()) {
+      pauseNanos = BACKOFF_NANOS.after(pauseNanos);
+      failedAt = nanoTime.getAsLong();
+    }
+  }
+
+  /** Resets the backoff when nothing is left to retry. */
+  public void reset() {
+    pauseNanos = 0;
+  }
+
+  /** Whether background work has to wait. fsync and close retry at once. */
+  public boolean isPaused() {
+    return pauseNanos > 0 && nanoTime.getAsLong() - failedAt < pauseNanos;
+  }
+
+  /** Whether something has failed and its pause is over. */
+  public boolean isDue() {
+    return pauseNanos > 0 && !isPaused();
+  }
+}

@@ -1,0 +1,52 @@
+package io.curvefs.client.file;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiPredicate;
+
+/**
+ * Tracks the access pattern of an open file, even if its threads read out of order. Thread-safe.
+ */
+public final class ReadPatternTracker {
+  private final long readAheadBytesMax;
+
+  @GuardedBy("this")
+  private final ReadAheadPlanner streams = new ReadAheadPlanner();
+
+  /**
+   * Creates a tracker.
+   *
+   * @param readAheadBytesMax the mount's read-ahead limit per stream; 0 disables read-ahead
+   */
+  public ReadPatternTracker(long readAheadBytesMax) {
+    this.readAheadBytesMax = readAheadBytesMax;
+  }
+
+  public long readAheadBytesMax() {
+    return readAheadBytesMax;
+  }
+
+  /** See {@link ReadAheadPlanner#onRead}. */
+  public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
+      long offset, int length, long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
+    return streams.onRead(offset, length, fileLength, limits, System.nanoTime());
+  }
+
+  /** See {@link ReadAheadPlanner#onStall}. */
+  public synchronized List<FileRange> stalled(
+      long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
+    return streams.onStall(fileLength, limits);
+  }
+
+  /** The keys of the ranges that no active stream is going to read. */
+  public synchronized <T> List<T> unneeded(Map<T, FileRange> ranges) {
+    BiPredicate<Long, Long> needed = streams.needed();
+    return ranges.entrySet().stream()
+        .filter(each -> !needed.test(each.getValue().offset(), each.getValue().end()))
+        .map(Map.Entry::getKey)
+        .toList();
+  }
+}

@@ -1,0 +1,208 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.IntConsumer;
+
+/** Caches the committed extents of one file, all from the same data version. Thread-safe. */
+public final class FileExtentCache {
+  /** The chunks fetched per request, since a reader usually continues with the next one. */
+  private static final int CHUNKS_PER_REQUEST = 16;
+
+  /** The maximum number of consecutive responses that concurrent changes can make stale. */
+  private static final int FETCH_ATTEMPTS_MAX = 20;
+
+  /**
+   * A chunk is refetched after this many extents were added locally, because the extents that they
+   * hide may have been compacted.
+   */
+  private static final int ADDED_MAX = 64;
+
+  private final NamespaceClient namespace;
+  private final InodeId inode;
+
+  @GuardedBy("this")
+  private long dataVersion = -1;
+
+  /** When that version was learned, on the monotonic clock. */
+  @GuardedBy("this")
+  private long versionLearnedAt = LeaseClock.nanos();
+
+  /** The file's {@code Inode.born}; negative if not known yet. */
+  @GuardedBy("this")
+  private int born = -1;
+
+  /** The extents by chunk index. An empty list is a hole; an absent entry is not cached. */
+  @GuardedBy("this")
+  private final Map<Integer, List<Extent>> cached = new HashMap<>();
+
+  private final FileDataListener listener;
+
+  public FileExtentCache(NamespaceClient namespace, InodeId inode, FileDataListener listener) {
+    this.namespace = namespace;
+    this.inode = inode;
+    this.listener = listener;
+  }
+
+  /** Returns the extents of a chunk, oldest first. */
+  public List<Extent> extents(int index) throws ErrorCodeException {
+    for (int attempts = 0; ; attempts++) {
+      synchronized (this) {
+        List<Extent> extents = cached.get(index);
+        if (extents != null) {
+          return extents;
+        }
+      }
+      if (attempts == FETCH_ATTEMPTS_MAX) {
+        throw new ErrorCodeException(
+            ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+      }
+      long requestedAt = LeaseClock.nanos();
+      ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);
+      Inode now = reply.getInodes(0);
+      synchronized (this) {
+        if (born >= 0 && born != now.getBorn()) {
+          throw new ErrorCodeException(
+              ErrorCode.ESTALE,
+              "inode "
+                  + inode
+                  + " is a different file since the metadata was restored from a backup");
+        }
+        update(
+            now.getDataVersion(),
+            reply.getChunksList(),
+            index,
+            index + CHUNKS_PER_REQUEST,
+            requestedAt);
+      }
+    }
+  }
+
+  /**
+   * Returns a chunk's extents at a version that was passed to {@link #requireVersion}. Returns none
+   * if the version has changed, because chunks of different versions must not be mixed.
+   */
+  List<Extent> extentsAt(long version, int index) throws ErrorCodeException {
+    List<Extent> extents = extents(index);
+    synchronized (this) {
+      return version == dataVersion ? extents : List.of();
+    }
+  }
+
+  /**
+   * Advances the cache to at least this version, because the extents of an older one would show
+   * holes.
+   */
+  synchronized void requireVersion(long version) {
+    if (version > dataVersion) {
+      resetToVersion(version); // a response with an older version may still be in flight
+    }
+  }
+
+  @GuardedBy("this")
+  private void resetToVersion(long version) {
+    cached.clear();
+    dataVersion = version;
+    versionLearnedAt = LeaseClock.nanos();
+  }
+
+  /** Returns the file's {@code Inode.born}; negative if not known yet. */
+  public synchronized int born() {
+    return born;
+  }
+
+  /**
+   * Adds the file's {@code Inode.born} to a request, if known, to identify which file with this
+   * inode ID is meant.
+   */
+  synchronized void passBornTo(IntConsumer request) {
+    if (born >= 0) {
+      request.accept(born);
+    }
+  }
+
+  /** Records the file's {@code Inode.born}. */
+  public synchronized void setBorn(int when) {
+    born = when;
+  }
+
+  /**
+   * Caches the chunks returned by an open. Keeps the cached ones if the data version is unchanged.
+   */
+  synchronized void opened(Attributes attributes, FileChunks chunks, long requestedAt) {
+    update(
+        attributes.dataVersion(), chunks.getChunksList(), 0, chunks.getChunksKnown(), requestedAt);
+  }
+
+  /**
+   * Caches a response. One with an older version is stale and ignored, unless it was requested
+   * after the newer version was learned: the metadata was then restored from a backup, and the
+   * cache is cleared.
+   */
+  @GuardedBy("this")
+  private void update(
+      long version, List<IndexedChunk> chunks, int first, int endChunk, long requestedAt) {
+    if (version < dataVersion && requestedAt - versionLearnedAt <= 0) {
+      return;
+    }
+    if (version != dataVersion) {
+      resetToVersion(version);
+    }
+    for (int index = first; index < endChunk; index++) {
+      cached.put(index, List.of());
+    }
+    for (IndexedChunk chunk : chunks) {
+      cached.put(chunk.getIndex(), chunk.getChunk().getExtentsList());
+    }
+  }
+
+  /** Applies this mount's own commit. The cache stays valid if the commit was the only change. */
+  public synchronized void committed(Attributes after, List<ChunkExtents> added) {
+    listener.changedLocally(inode, after.dataVersion());
+    if (after.dataVersion() == dataVersion + 1) {
+      dataVersion = after.dataVersion();
+      versionLearnedAt = LeaseClock.nanos();
+      for (ChunkExtents chunk : added) {
+        List<Extent> before = cached.get(chunk.getIndex());
+        if (before != null) {
+          List<Extent> both = new ArrayList<>(before);
+          both.addAll(chunk.getExtentsList());
+          if (both.size() / ADDED_MAX == before.size() / ADDED_MAX) {
+            cached.put(chunk.getIndex(), both);
+          } else {
+            cached.remove(chunk.getIndex());
+          }
+        }
+      }
+    } else if (after.dataVersion() > dataVersion) {
+      resetToVersion(after.dataVersion());
+    }
+  }
+
+  /** Reports that uncommitted writes were lost, so the kernel's cached copy of them is invalid. */
+  void lost() {
+    invalidate();
+    listener.localWritesLost(inode);
+  }
+
+  /** Invalidates the cached extents, after an external change or a missing object. */
+  public synchronized void invalidate() {
+    cached.clear();
+  }
+}

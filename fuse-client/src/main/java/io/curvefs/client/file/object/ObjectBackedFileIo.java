@@ -1,0 +1,296 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.CachedPlainFile;
+import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The data of one object-backed file that is open or has uncommitted writes. Shared by all its
+ * handles. Thread-safe.
+ */
+public final class ObjectBackedFileIo implements FileIo {
+  /** The maximum number of chunks in one hole-punching request. */
+  private static final int HOLES_PER_REQUEST = 1000;
+
+  private final InodeId inode;
+  private final FileExtentCache chunks;
+  private final UncommittedFileWrites written;
+  private final BlockSink uploader;
+  private final ObjectFileWriter writer;
+  private final ObjectFileReader reader;
+  private final ObjectIoContext store;
+
+  private final FileReadAhead readAhead;
+
+  /**
+   * Shared by all handles, because the kernel's page cache spreads one stream's requests over them.
+   */
+  private final AtomicReference<@Nullable ReadPatternTracker> stream = new AtomicReference<>();
+
+  ObjectBackedFileIo(
+      ObjectIoContext store,
+      InodeId inode,
+      FileDataListener listener,
+      BlockSinkProvider sinks,
+      FileReadAhead readAhead) {
+    this.inode = inode;
+    this.store = store;
+    this.readAhead = readAhead;
+    this.chunks = new FileExtentCache(store.namespace(), inode, listener);
+    this.written = new UncommittedFileWrites(store, inode, chunks);
+    this.uploader = sinks.of(inode, chunks, written);
+    this.writer = new ObjectFileWriter(store, inode, written, uploader);
+    this.reader = new ObjectFileReader(store, written, chunks, readAhead);
+  }
+
+  @Override
+  public InodeId inode() {
+    return inode;
+  }
+
+  @Override
+  public void opened(NamespaceClient.OpenedInode opened) {
+    int born = opened.attributes().generation();
+    if (chunks.born() >= 0 && chunks.born() < born) {
+      // the metadata was restored from a backup, and the inode ID was reused for a new file
+      uploader.onFileDeleted();
+    }
+    chunks.setBorn(Math.max(chunks.born(), born));
+    chunks.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
+  }
+
+  @Override
+  public ReadPatternTracker stream(long readAheadBytesMax) {
+    return Objects.requireNonNull(
+        stream.updateAndGet(
+            known -> known != null ? known : new ReadPatternTracker(readAheadBytesMax)));
+  }
+
+  @Override
+  public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    chunks.requireVersion(attributes.dataVersion());
+    return reader.read(stream, offset, dst, attributes.length());
+  }
+
+  @Override
+  public @Nullable PagedBytesRange borrow(
+      ReadPatternTracker stream, long offset, int length, Attributes attributes)
+      throws IOException {
+    chunks.requireVersion(attributes.dataVersion());
+    return reader.borrow(stream, offset, length, attributes.length());
+  }
+
+  @Override
+  public @Nullable CachedPlainFile localCopy(Attributes attributes) {
+    if (attributes.length() == 0) {
+      return null;
+    }
+    // blocks of an older version must not be used for this one
+    chunks.requireVersion(attributes.dataVersion());
+    if (attributes.length() < FileContentVersionId.BYTES_MIN) {
+      return copyOfOnlyBlock((int) attributes.length());
+    }
+    FileContentVersionId file =
+        new FileContentVersionId(inode.value(), attributes.dataVersion(), attributes.length());
+    CachedPlainFile copy = store.cache().localCopy(file);
+    if (copy == null) {
+      store.wholeFiles().keep(file, chunks::extentsAt);
+    }
+    return copy;
+  }
+
+  private @Nullable CachedPlainFile copyOfOnlyBlock(int length) {
+    try {
+      List<SliceBlockId> blocks = ExtentBlocks.wholeOnly(chunks.extents(0), length);
+      return blocks.size() == 1 ? store.cache().localCopy(blocks.get(0)) : null;
+    } catch (ErrorCodeException e) {
+      return null; // the reads will report the error
+    }
+  }
+
+  @Override
+  public boolean isInBucket() {
+    return true;
+  }
+
+  @Override
+  public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    writer.write(offset, src, failuresSeen);
+  }
+
+  @Override
+  public void flush() throws IOException {
+    writer.flush();
+  }
+
+  @Override
+  public long writeSequence() {
+    return written.nextSequence();
+  }
+
+  @Override
+  public void flushOnClose(long since) throws IOException {
+    writer.flush();
+    uploader.close(since);
+  }
+
+  @Override
+  public void drain() throws IOException {
+    writer.drain();
+  }
+
+  @Override
+  public boolean attachToCommit(SetAttributes.Builder set) {
+    return uploader.attachToCommit(set);
+  }
+
+  @Override
+  public Attributes setAttributes(SetAttributes.Builder set, AttributeSource action)
+      throws IOException {
+    boolean hasPendingAttributes = written.hasAttributes();
+    boolean ofContent = set.hasLength() || set.hasMtime() || set.hasAtime();
+    if (!hasPendingAttributes && !(ofContent && written.hasPending())) {
+      return sendSetAttributes(set, action);
+    }
+    writer.flush();
+    Optional<Attributes> changed = uploader.change(set, action);
+    if (changed.isPresent()) {
+      return changed.get();
+    }
+    if (set.hasLength()) {
+      writer.drain();
+    }
+    return sendSetAttributes(set, action);
+  }
+
+  private Attributes sendSetAttributes(SetAttributes.Builder set, AttributeSource action)
+      throws ErrorCodeException {
+    if (set.getLength() > 0) {
+      uploader.beforeExtend();
+    }
+    chunks.passBornTo(set::setBorn);
+    return action.get();
+  }
+
+  @Override
+  public Optional<Attributes> punchHole(long offset, long length) throws IOException {
+    writer.flush();
+    writer.drain();
+    Attributes after = store.namespace().freshAttributes(inode);
+    long end = Math.min(offset + length, after.length());
+    if (offset >= end) {
+      return Optional.empty();
+    }
+    for (long at = offset; at < end; ) {
+      CommitExtents.Builder holes = CommitExtents.newBuilder().setInode(inode.value());
+      chunks.passBornTo(holes::setBorn);
+      for (int i = 0; i < HOLES_PER_REQUEST && at < end; i++) {
+        int from = ChunkLayout.chunkOffset(at);
+        int count = (int) Math.min(ChunkLayout.CHUNK_BYTES - from, end - at);
+        holes.addChunks(
+            ChunkExtents.newBuilder()
+                .setIndex(ChunkLayout.chunkIndex(at))
+                .addExtents(Extent.newBuilder().setChunkOffset(from).setLength(count)));
+        at += count;
+      }
+      after = store.namespace().commit(holes);
+    }
+    chunks.invalidate();
+    return Optional.of(after);
+  }
+
+  @Override
+  public void beforeExtend() {
+    uploader.beforeExtend();
+  }
+
+  @Override
+  public void changed() {
+    chunks.invalidate();
+  }
+
+  @Override
+  public boolean isDirty() {
+    return written.uncommitted() != null;
+  }
+
+  @Override
+  public Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException {
+    UncommittedFileWrites.UncommittedChanges uncommitted = uploader.uncommitted();
+    Attributes attributes = committed.get();
+    return uncommitted == null
+        ? attributes
+        : attributes.withUncommitted(
+            Math.max(attributes.length(), uncommitted.end()),
+            uncommitted.mtime(),
+            uncommitted.changed(),
+            uncommitted.attributes());
+  }
+
+  /**
+   * Waits until the sealed blocks are committed. If they are dropped instead, only their writers
+   * get the error.
+   */
+  void awaitVisible() throws IOException {
+    try {
+      uploader.awaitCommitted();
+    } catch (IOException e) {
+      if (written.hasPending()) {
+        throw e;
+      }
+    }
+  }
+
+  /** Returns whether the file must be retained even when it is not open. */
+  boolean hasPending() {
+    return written.hasPending();
+  }
+
+  /**
+   * Called after the last handle is closed. Data that is not durable is dropped, and the loss is
+   * logged.
+   */
+  void abandon() {
+    writer.abandon();
+    readAhead.releaseAll();
+    stream.set(null);
+  }
+
+  /** See {@link FileReadAhead#renew}. */
+  void renewReadAhead() {
+    readAhead.renew();
+  }
+
+  void flushOlderThan(Duration age) {
+    writer.flushOlderThan(age);
+    // makes sufficiently old writes to a file that stays open visible to other mounts
+    uploader.scheduleCommitIfDue();
+  }
+
+  @Override
+  public long failures() {
+    return written.failures();
+  }
+}

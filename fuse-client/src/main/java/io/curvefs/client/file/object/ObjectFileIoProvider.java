@@ -1,0 +1,186 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.SliceUploader;
+import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.file.prefetch.SiblingReadAhead;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ChunkLayout;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+
+/** The data path of a mount whose files are stored as objects. Thread-safe. */
+public final class ObjectFileIoProvider implements FileIoProvider {
+  private static final int COMMIT_THREADS_MAX = 128;
+
+  private final ObjectIoContext store;
+  private final ExecutorService background;
+
+  /** Stores whole files in the disk cache, which may be slow or hang. */
+  private final ExecutorService wholeFileExecutor =
+      Executors.newSingleThreadExecutor(new DefaultThreadFactory("data-keep", true));
+
+  private final ScheduledExecutorService timer;
+  private final FileDataListener listener;
+  private final SiblingReadAhead siblings;
+  private final FileIoRegistry<ObjectBackedFileIo> files;
+  private final BlockSinkProvider sinks;
+  private final AtomicInteger streamedFiles = new AtomicInteger();
+
+  /**
+   * Creates the data path.
+   *
+   * @param objects like {@code cache}, remains owned by the caller
+   * @param commitAge the age at which the dirty data of an open file is committed
+   * @param opener opens the sinks that make written data durable
+   */
+  public ObjectFileIoProvider(
+      NamespaceClient namespace,
+      ObjectStore objects,
+      BlockCache cache,
+      DirtyMemoryLimiter buffer,
+      WallClock clock,
+      Duration commitAge,
+      FileDataListener listener,
+      BlockSinkProvider.SinkProviderFactory opener) {
+    this.listener = listener;
+    buffer.followUploadWindow(objects::uploadWindowBytes);
+    this.background = EagerThreadPool.of("data-commit", COMMIT_THREADS_MAX);
+    this.timer =
+        Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("data-timer", true));
+    this.store =
+        new ObjectIoContext(
+            namespace,
+            objects,
+            cache,
+            buffer,
+            new SliceIdGenerator(namespace.meta()::session, clock.micros()),
+            namespace.meta().fileSystem().getUuid(),
+            clock,
+            background,
+            new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor));
+    this.files =
+        new FileIoRegistry<>(
+            this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);
+    this.sinks = opener.open(store, timer, files::removeIfIdle);
+    this.siblings = new SiblingReadAhead(namespace, this::fetchAhead);
+    sinks.recoveredFiles().forEach(files::retain);
+    timer.scheduleWithFixedDelay(() -> flushOlderThan(commitAge), 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(this::renewReadAhead, 1, 1, TimeUnit.SECONDS);
+  }
+
+  /** Returns a source that reads blocks directly from the object store. */
+  public static CacheMissBlockLoader source(ObjectStore objects, String fileSystemUuid) {
+    return (id, offset, length, into) -> {
+      objects.get(
+          ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length()),
+          id.length(),
+          offset,
+          length,
+          into);
+      for (ByteBuffer filled : into) {
+        filled.position(filled.limit());
+      }
+    };
+  }
+
+  private ObjectBackedFileIo file(InodeId inode) {
+    return new ObjectBackedFileIo(
+        store, inode, listener, sinks, new FileReadAhead(store.cache(), streamedFiles));
+  }
+
+  @Override
+  public ObjectBackedFileIo open(InodeId inode) {
+    return files.open(inode);
+  }
+
+  @Override
+  public @Nullable ObjectBackedFileIo find(InodeId inode) {
+    return files.find(inode);
+  }
+
+  @Override
+  public void close(FileIo file) {
+    files.close(file);
+  }
+
+  @Override
+  public SiblingReadAhead siblings() {
+    return siblings;
+  }
+
+  private void fetchAhead(FileChunks file) {
+    for (IndexedChunk chunk : file.getChunksList()) {
+      ExtentBlocks.within(
+          chunk.getChunk().getExtentsList(),
+          0,
+          ChunkLayout.CHUNK_BYTES,
+          (piece, id) -> store.cache().prefetch(id));
+    }
+  }
+
+  private void renewReadAhead() {
+    files.all().forEach(ObjectBackedFileIo::renewReadAhead);
+    store.cache().expire();
+  }
+
+  private void flushOlderThan(Duration age) {
+    files.all().forEach(file -> file.flushOlderThan(age));
+  }
+
+  @Override
+  public List<String> flushAll() {
+    return files.flushAll();
+  }
+
+  @Override
+  public void awaitVisible() throws IOException {
+    if (sinks.staged().map(usage -> usage.blocks() > 0).orElse(false)) {
+      for (ObjectBackedFileIo file : files.all()) {
+        file.awaitVisible();
+      }
+    }
+  }
+
+  @Override
+  public SliceUploader sliceUploader() {
+    return new ObjectSliceUploader(store);
+  }
+
+  @Override
+  public UploadBacklog backlog() {
+    return sinks;
+  }
+
+  /** Call {@link #flushAll} first. */
+  @Override
+  public void close() {
+    siblings.close();
+    files.all().forEach(ObjectBackedFileIo::abandon);
+    sinks.close();
+    timer.shutdownNow();
+    background.shutdownNow();
+    wholeFileExecutor.shutdownNow();
+  }
+}

@@ -1,0 +1,253 @@
+package io.curvefs.client.file.volume;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.BlockReservationClient;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CommitBlocks;
+import io.curvefs.proto.Discards;
+import io.curvefs.proto.PunchHole;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.Reserve;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.space.BlockRange;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Implements {@link VolumeMetadataClient} with requests to the mount's metaservers. Thread-safe.
+ */
+final class RpcVolumeMetadataClient implements VolumeMetadataClient {
+  /**
+   * Maximum ranges per reservation. More would cost readers more than another request costs the
+   * writer.
+   */
+  private static final int RANGES_MAX = 1 << 14;
+
+  /**
+   * How long a writer that needs space waits for newly added volumes to open. Short, because other
+   * writers queue behind it.
+   */
+  private static final Duration ADDED_WAIT_MAX = Duration.ofSeconds(5);
+
+  private final NamespaceClient namespace;
+  private final MetaClient meta;
+  private final BlockReservationClient space;
+  private final VolumeDevices devices;
+
+  /**
+   * Creates the client.
+   *
+   * @param devices the volumes; blocks are reserved only on those that are open
+   */
+  RpcVolumeMetadataClient(NamespaceClient namespace, VolumeDevices devices) {
+    this.namespace = namespace;
+    this.meta = namespace.meta();
+    this.space = meta.space();
+    this.devices = devices;
+  }
+
+  @Override
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
+    return meta.chunks(inode, first, count);
+  }
+
+  @Override
+  public @Nullable Attributes lastSeen(InodeId inode) {
+    return namespace.lastCached(inode);
+  }
+
+  @Override
+  public Attributes attributes(InodeId inode) throws ErrorCodeException {
+    return namespace.freshAttributes(inode);
+  }
+
+  @Override
+  public List<Integer> volumes() {
+    return RegisteredVolumeOpener.numbersOf(meta.fileSystem());
+  }
+
+  @Override
+  public String poolSetOf(InodeId inode) throws ErrorCodeException {
+    return namespace.poolSetOf(inode);
+  }
+
+  @Override
+  public int groupOf(InodeId inode) throws ErrorCodeException {
+    return space.groupOf(inode).value();
+  }
+
+  @Override
+  public BlockGrant reserve(
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
+      throws ErrorCodeException {
+    Reserve.Builder reserve = request(inode, poolSet, blocks, blocksMin, afterAddress);
+    Set<Integer> reached = devices.reachableVolumes();
+    try {
+      return reserve(reserve);
+    } catch (ErrorCodeException e) {
+      boolean full =
+          e.errorCode() == ErrorCode.ENOSPC || e.errorCode() == ErrorCode.SPACE_HELD_OPEN;
+      if (!full || blocksMin > 1 || !discoverNewVolumes(reached)) {
+        throw e;
+      }
+    }
+    return reserve(reserve);
+  }
+
+  @Override
+  public BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress)
+      throws ErrorCodeException {
+    return reserve(request(inode, poolSet, 1, 1, afterAddress));
+  }
+
+  private static Reserve.Builder request(
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress) {
+    return Reserve.newBuilder()
+        .setInode(inode.value())
+        .setBlocks(blocks)
+        .setBlocksMin(blocksMin)
+        .setBehind(afterAddress)
+        .setRangesMax(RANGES_MAX)
+        .setPoolSet(poolSet);
+  }
+
+  /** Opens any newly added volumes, and returns whether the set of reachable volumes changed. */
+  private boolean discoverNewVolumes(Set<Integer> before) {
+    try {
+      devices.openUntried(
+          RegisteredVolumeOpener.numbersOf(meta.latestFileSystem()), ADDED_WAIT_MAX);
+    } catch (ErrorCodeException e) {
+      // Continue with the known volumes.
+    }
+    return !devices.reachableVolumes().equals(before);
+  }
+
+  @Override
+  public boolean reportClosedFiles() {
+    return space.reportCloses();
+  }
+
+  @Override
+  public BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
+      throws ErrorCodeException {
+    return reserve(
+        Reserve.newBuilder()
+            .setInode(inode.value())
+            .setBlocks(blocks)
+            .setBlocksMin(blocks)
+            .setBehind(afterAddress)
+            .setRangesMax(rangesMax)
+            .setMoving(true));
+  }
+
+  private BlockGrant reserve(Reserve.Builder reserve) throws ErrorCodeException {
+    Set<Integer> reached = devices.reachableVolumes();
+    if (reached.isEmpty()) { // an empty list would mean any volume
+      throw new ErrorCodeException(ErrorCode.BAD_VOLUME, "no volume is reachable from this host");
+    }
+    BlockReservationClient.ReserveResult reserved =
+        space.reserve(reserve.clearVolumes().addAllVolumes(reached));
+    CrashPoint.BLOCKS_RESERVED.reached();
+    List<BlockRange> ranges =
+        reserved.ranges().stream()
+            .map(range -> new BlockRange(range.getAddress(), range.getCount()))
+            .toList();
+    return new BlockGrant(reserved.session(), reserved.number(), ranges, reserved.scarce());
+  }
+
+  @Override
+  public void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
+      throws ErrorCodeException {
+    space.returnBlocks(
+        new RaftGroupId(group),
+        session,
+        numberMax,
+        ranges.stream()
+            .map(
+                range ->
+                    io.curvefs.proto.BlockRange.newBuilder()
+                        .setAddress(range.address())
+                        .setCount(range.count())
+                        .build())
+            .toList());
+    CrashPoint.BLOCKS_RETURNED.reached();
+  }
+
+  @Override
+  public void resolveInDoubtRequests() {
+    space.resolveInDoubt();
+  }
+
+  @Override
+  public Attributes commit(
+      CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
+      throws ErrorCodeException {
+    Attributes after = namespace.commit(commit, attributes, session);
+    CrashPoint.BLOCKS_COMMITTED.reached();
+    return after;
+  }
+
+  @Override
+  public Attributes punchHole(
+      InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
+      throws ErrorCodeException {
+    PunchHole.Builder punch =
+        PunchHole.newBuilder().setInode(inode.value()).setFirstBlock(first).setCount(count);
+    if (basedOn != null) {
+      punch.setBasedOn(basedOn.dataVersion());
+    }
+    Attributes after = namespace.punchHole(punch);
+    CrashPoint.HOLE_PUNCHED.reached();
+    return after;
+  }
+
+  @Override
+  public boolean isCurrent(SessionId session) {
+    return space.isCurrent(session);
+  }
+
+  @Override
+  public void requireLocks(InodeId inode) throws ErrorCodeException {
+    namespace.locks().requireLocksHeld(inode);
+  }
+
+  @Override
+  public boolean hasSession() {
+    return space.hasSession();
+  }
+
+  @Override
+  public void awaitSession() throws ErrorCodeException {
+    space.awaitSession();
+  }
+
+  @Override
+  public boolean hasEnded(SessionId session) {
+    return space.hasEnded(session);
+  }
+
+  @Override
+  public List<Integer> groups() {
+    return space.groups().stream().map(RaftGroupId::value).toList();
+  }
+
+  @Override
+  public Discards discards(int group, List<ByteString> done, int rangesMax)
+      throws ErrorCodeException {
+    Discards discards = space.discards(new RaftGroupId(group), done, rangesMax);
+    if (discards.getHandedCount() > 0) {
+      CrashPoint.DISCARDS_HANDED.reached();
+    }
+    return discards;
+  }
+}

@@ -1,0 +1,264 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.prefetch.SiblingReadAhead;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.WallClock;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The data path of a mount whose file data is stored on volumes. Thread-safe. */
+public final class VolumeFileIoProvider implements FileIoProvider {
+  private static final Logger log = LoggerFactory.getLogger(VolumeFileIoProvider.class);
+
+  private static final int BACKGROUND_THREADS = 4;
+  private static final int TRANSFER_THREADS = 8;
+
+  /** Unused read-ahead data is evicted after this time. */
+  private static final Duration READ_AHEAD_KEPT = Duration.ofSeconds(10);
+
+  /**
+   * Extra wait for freed blocks: they are quarantined, then discarded by mounts, and the steps run
+   * in sequence.
+   */
+  private static final Duration RECLAIM_WAIT_MARGIN = Duration.ofSeconds(30);
+
+  private final VolumeMetadataClient meta;
+  private final VolumeIoContext store;
+  private final VolumeDevices devices;
+  private final Duration quarantine;
+  private final Duration reclaimWaitMax;
+  private final ExecutorService background;
+  private final ExecutorService transfers;
+
+  /** Read-ahead threads. They also query metaservers, so writes must not queue behind them. */
+  private final ExecutorService reads;
+
+  private final VolumeReadAheadCache readAhead;
+  private final ScheduledExecutorService timer;
+
+  private final BlockDiscarder discarder;
+  private final SiblingReadAhead siblings;
+  private final Map<PoolKey, ReservedBlockPool> pools = new ConcurrentHashMap<>();
+
+  private record PoolKey(int group, String poolSet) {}
+
+  /** Whether a space release is queued; coalesces the repeated requests of many waiting writers. */
+  private final AtomicBoolean releaseQueued = new AtomicBoolean();
+
+  private final FileIoRegistry<VolumeFile> files =
+      new FileIoRegistry<>(this::file, VolumeFile::close, file -> false);
+
+  /**
+   * Creates the data path.
+   *
+   * @param volumes opens the file system's volumes
+   * @param commitAge the age at which dirty data of a file that stays open is committed
+   */
+  public VolumeFileIoProvider(
+      NamespaceClient namespace,
+      VolumeOpener volumes,
+      DirtyMemoryLimiter buffer,
+      WallClock clock,
+      Duration commitAge,
+      FileDataListener listener,
+      VolumeMeters meters) {
+    this.background =
+        Executors.newFixedThreadPool(
+            BACKGROUND_THREADS, new DefaultThreadFactory("volume-write", true));
+    this.transfers =
+        Executors.newFixedThreadPool(
+            TRANSFER_THREADS, new DefaultThreadFactory("volume-transfer", true));
+    this.reads =
+        Executors.newFixedThreadPool(
+            TRANSFER_THREADS, new DefaultThreadFactory("volume-read", true));
+    this.readAhead = new VolumeReadAheadCache(buffer.pool(), reads, LeaseClock::nanos);
+    this.timer =
+        Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-timer", true));
+    this.quarantine =
+        Duration.ofSeconds(namespace.meta().fileSystem().getVolumeStorage().getQuarantineSeconds());
+    this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
+    BlockMapTtl freshness = new BlockMapTtl(quarantine, LeaseClock::nanos);
+    this.devices =
+        new VolumeDevices(number -> volumes.open(number, freshness.transferTimeout()), meters);
+    this.meta = new RpcVolumeMetadataClient(namespace, devices);
+    this.store =
+        new VolumeIoContext(
+            meta,
+            devices,
+            this::pool,
+            freshness,
+            buffer,
+            listener,
+            clock,
+            background,
+            transfers,
+            readAhead,
+            LeaseClock::nanos);
+    this.siblings = new SiblingReadAhead(namespace, file -> {});
+    timer.scheduleWithFixedDelay(() -> runMaintenance(commitAge), 1, 1, TimeUnit.SECONDS);
+    this.discarder = new BlockDiscarder(meta, devices, freshness, LeaseClock::nanos);
+  }
+
+  /**
+   * Opens a volume. New blocks are allocated only on open volumes.
+   *
+   * @throws IOException if the volume is unusable; the message names the volume and the fix
+   */
+  public void openVolume(int number) throws IOException {
+    devices.open(number);
+  }
+
+  /** Starts the background tasks that open added or missing volumes and discard freed blocks. */
+  public void startMaintenance() {
+    timer.scheduleWithFixedDelay(() -> devices.openMissing(meta.volumes()), 1, 1, TimeUnit.SECONDS);
+    discarder.start();
+  }
+
+  /** Discards freed blocks as early as allowed, because a writer is waiting for them. */
+  public void discardSoon() {
+    discarder.requestImmediatePoll();
+  }
+
+  /** Invalidates the cached block maps of all open files. */
+  public void forgetCached() {
+    files.all().forEach(VolumeFile::changed);
+  }
+
+  /** Returns the number of blocks that this mount has reserved and not used. */
+  public long blocksReserved() {
+    return pools.values().stream().mapToLong(ReservedBlockPool::blocks).sum();
+  }
+
+  private ReservedBlockPool pool(InodeId inode) throws ErrorCodeException {
+    return pools.computeIfAbsent(
+        new PoolKey(meta.groupOf(inode), meta.poolSetOf(inode)),
+        k ->
+            new ReservedBlockPool(
+                meta,
+                k.group,
+                k.poolSet,
+                reclaimWaitMax,
+                background,
+                this::scheduleSpaceRelease,
+                LeaseClock::nanos));
+  }
+
+  /**
+   * Schedules this mount's reserved blocks to be used or returned, because the volumes have no
+   * other free space.
+   */
+  private void scheduleSpaceRelease() {
+    if (!releaseQueued.getAndSet(true)) {
+      background.execute(this::releaseSpace);
+    }
+  }
+
+  private void releaseSpace() {
+    releaseQueued.set(false);
+    discarder.requestImmediatePoll();
+    files.all().forEach(file -> file.writer.flushOlderThan(Duration.ZERO));
+    pools.values().forEach(pool -> pool.releaseSpare(true));
+  }
+
+  private VolumeFile file(InodeId inode) {
+    return new VolumeFile(store, inode);
+  }
+
+  @Override
+  public FileIo open(InodeId inode) {
+    return files.open(inode);
+  }
+
+  @Override
+  public @Nullable FileIo find(InodeId inode) {
+    return files.find(inode);
+  }
+
+  @Override
+  public void close(FileIo file) {
+    files.close(file);
+  }
+
+  @Override
+  public SiblingReadAhead siblings() {
+    return siblings;
+  }
+
+  private void runMaintenance(Duration commitAge) {
+    try {
+      files.all().forEach(file -> file.writer.flushOlderThan(commitAge));
+      readAhead.dropUnusedFor(READ_AHEAD_KEPT.toNanos());
+      pools
+          .values()
+          .forEach(
+              pool -> {
+                if (devices.hasNoInDoubtWrites()) {
+                  pool.releaseAbandoned();
+                }
+                pool.releaseSpare(false);
+              });
+      meta.resolveInDoubtRequests();
+    } catch (RuntimeException e) {
+      log.error("volume maintenance failed", e);
+    }
+  }
+
+  @Override
+  public List<String> flushAll() {
+    return files.flushAll();
+  }
+
+  /**
+   * Waits for in-flight transfers, which are bounded by their timeout, so that none still uses a
+   * page.
+   */
+  private void awaitTransfers() {
+    transfers.shutdown();
+    reads.shutdown();
+    try {
+      long end = System.nanoTime() + quarantine.toNanos();
+      if (!transfers.awaitTermination(quarantine.toNanos(), TimeUnit.NANOSECONDS)
+          || !reads.awaitTermination(end - System.nanoTime(), TimeUnit.NANOSECONDS)) {
+        log.warn("volume I/O is still in flight and does not finish");
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /**
+   * Closes the data path and returns reserved blocks, so that other mounts need not wait for the
+   * session to end.
+   */
+  @Override
+  public void close() {
+    siblings.close();
+    timer.shutdownNow();
+    discarder.close();
+    background.shutdownNow();
+    awaitTransfers();
+    readAhead.close();
+    pools.values().forEach(pool -> pool.releaseSpare(true));
+    devices.close();
+  }
+}

@@ -1,0 +1,156 @@
+package io.curvefs.client.file.writeback.journal;
+
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks journal ranges that are corrupt or unreadable. The affected segment may hold the only
+ * copy, so it is preserved unchanged, with a note for the operator, until the operator deletes it.
+ * Thread-safe.
+ */
+final class DamagedJournalRanges {
+  private static final Logger log = LoggerFactory.getLogger(DamagedJournalRanges.class);
+
+  /** How often to check whether the operator has deleted notes. */
+  private static final Duration RESCAN_INTERVAL = Duration.ofMinutes(1);
+
+  private final JournalSegmentStore store;
+  private final LongSupplier nanoTime;
+
+  /** Segments that could not be set aside and therefore stay in the journal. */
+  private final Set<Long> held = ConcurrentHashMap.newKeySet();
+
+  /** The text of each note, by its name. */
+  private final NavigableMap<String, String> notes = new ConcurrentSkipListMap<>();
+
+  private long scannedAt;
+
+  DamagedJournalRanges(JournalSegmentStore store, LongSupplier nanoTime) {
+    this.store = store;
+    this.nanoTime = nanoTime;
+    scanNotes();
+  }
+
+  /** Returns the note for each damaged range that the operator has not deleted yet. */
+  List<String> notes() {
+    return List.copyOf(notes.values());
+  }
+
+  /** Periodically checks which notes have been deleted. Runs on the journal's thread. */
+  void rescanIfDue() {
+    if (!notes.isEmpty() && nanoTime.getAsLong() - scannedAt > RESCAN_INTERVAL.toNanos()) {
+      scanNotes();
+    }
+  }
+
+  private void scanNotes() {
+    scannedAt = nanoTime.getAsLong();
+    try {
+      Set<String> before = Set.copyOf(notes.keySet());
+      Map<String, String> found = store.notes();
+      notes.putAll(found);
+      before.stream().filter(name -> !found.containsKey(name)).forEach(notes::remove);
+    } catch (IOException e) {
+      log.warn("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
+    }
+  }
+
+  /** Whether a segment must not be removed, although nothing in it is left to upload. */
+  boolean holds(long segment) {
+    return held.contains(segment);
+  }
+
+  /**
+   * Sets aside the segment of an unreadable block.
+   *
+   * @throws IOException if that fails, in which case the journal still holds the only copy
+   */
+  void setAside(JournalState.StoredBlock stored) throws IOException {
+    StagedBlock block = stored.block();
+    long from =
+        (long) block.chunk() * ChunkLayout.CHUNK_BYTES + block.extents().get(0).getChunkOffset();
+    String kept = store.setAside(stored.segment());
+    String source =
+        String.format(
+            Locale.ROOT,
+            "if=%s iflag=skip_bytes,count_bytes skip=%d count=%d",
+            kept,
+            stored.contentAt(),
+            block.id().length());
+    boolean inOnePiece = block.extents().size() == 1;
+    writeNote(
+        kept,
+        stored.contentAt(),
+        String.format(
+            Locale.ROOT,
+            "bytes %d to %d of inode %s ('find DIR -inum %s' names the file) were damaged on"
+                + " the disk of the write-back journal; reading them fails on all hosts until they"
+                + " are rewritten. To recover the damaged copy, 'dd %s%s' %s. Then 'rm %s*'",
+            from,
+            block.fileEnd(),
+            block.inode(),
+            block.inode(),
+            source,
+            inOnePiece ? " bs=1M of=FILE oflag=seek_bytes seek=" + from + " conv=notrunc" : "",
+            inOnePiece
+                ? "writes it into the file"
+                : "prints it as " + block.extents().size() + " consecutive extents",
+            kept));
+  }
+
+  /**
+   * Sets aside a segment with unreadable records, whose files cannot be identified.
+   *
+   * @param written when the preceding record was written; 0 if unknown
+   */
+  void setAside(long segment, long from, long to, Timestamp written) {
+    try {
+      String kept = store.setAside(segment);
+      writeNote(
+          kept,
+          from,
+          String.format(
+              Locale.ROOT,
+              "bytes %d to %d of %s, a segment of the write-back journal, were damaged on its"
+                  + " disk. The data written there%s is not uploaded: look for files from that time"
+                  + " that are empty or contain zeros. Then 'rm %s*'",
+              from,
+              to,
+              kept,
+              written.getSeconds() == 0
+                  ? ""
+                  : ", at " + Instant.ofEpochSecond(written.getSeconds()) + " or soon after,",
+              kept));
+    } catch (IOException e) {
+      held.add(segment);
+      log.error(
+          "write-back journal {}: bytes {} to {} of segment {} are damaged; the segment"
+              + " stays in place because it cannot be set aside: {}",
+          store.name(),
+          from,
+          to,
+          String.format(Locale.ROOT, "%016x", segment),
+          String.valueOf(e.getMessage()));
+    }
+  }
+
+  private void writeNote(String kept, long at, String text) throws IOException {
+    String name = kept + String.format(Locale.ROOT, ".%08d", at);
+    store.writeNote(name, text);
+    log.error("{}", text);
+    notes.put(name, text);
+  }
+}

@@ -1,0 +1,192 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The threads that serve the kernel's requests. A request occupies its thread until it is answered,
+ * so the pool grows as soon as all threads are busy: a cache hit never queues behind requests to
+ * the object store. Threads that have not been needed for a while exit. Thread-safe.
+ */
+final class FuseRequestThreadPool {
+  private static final Logger log = LoggerFactory.getLogger(FuseRequestThreadPool.class);
+
+  /** The pool grows to this size. */
+  static final int THREADS_MAX = 2048;
+
+  private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final int TICKS_PER_SHRINK = 20;
+
+  private final int minThreads;
+  private final Supplier<ExitReason> loop;
+  private final Runnable tick;
+  private final Duration drainTimeout;
+  private final AtomicInteger busy = new AtomicInteger();
+
+  /** The most threads that were busy at once since the last {@link #shrink}. */
+  private volatile int peak;
+
+  /** Threads that should exit after their next request. */
+  private volatile int surplus;
+
+  /** Threads that accept requests. Written under the lock. */
+  private volatile int size;
+
+  @GuardedBy("this")
+  private int running;
+
+  @GuardedBy("this")
+  private boolean unmounted;
+
+  /** Why a thread's loop has returned. */
+  enum ExitReason {
+    UNMOUNTED,
+    FAILED,
+    RETIRED
+  }
+
+  /**
+   * Creates the pool.
+   *
+   * @param minThreads the minimum number of threads
+   * @param loop serves requests, each between {@link #requestStarted} and {@link #requestFinished}
+   * @param tick runs twice a second
+   * @param drainTimeout how long to wait for in-flight requests at unmount
+   */
+  FuseRequestThreadPool(
+      int minThreads, Supplier<ExitReason> loop, Runnable tick, Duration drainTimeout) {
+    this.minThreads = minThreads;
+    this.loop = loop;
+    this.tick = tick;
+    this.drainTimeout = drainTimeout;
+  }
+
+  void start() {
+    for (int i = 0; i < minThreads; i++) {
+      add();
+    }
+    thread("fuse-watch", this::watch);
+  }
+
+  private static void thread(String name, Runnable work) {
+    Thread thread = new Thread(work, name);
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  private synchronized void add() {
+    thread("fuse-" + size, this::serve);
+    size = size + 1;
+    running++;
+  }
+
+  private void serve() {
+    ExitReason exit = ExitReason.FAILED;
+    try {
+      exit = loop.get();
+    } finally {
+      synchronized (this) {
+        unmounted |= exit == ExitReason.UNMOUNTED;
+        if (exit != ExitReason.RETIRED) {
+          size = size - 1;
+        }
+        running--;
+        notifyAll();
+      }
+    }
+  }
+
+  /** The calling thread has received a request. */
+  void requestStarted() {
+    int now = busy.incrementAndGet();
+    if (now > peak) {
+      peak = now;
+    }
+    if (now >= size) {
+      grow();
+    }
+  }
+
+  private synchronized void grow() {
+    surplus = 0;
+    if (busy.get() >= size && size < THREADS_MAX && !unmounted) {
+      try {
+        add();
+      } catch (OutOfMemoryError e) { // the host's limit of threads
+        log.debug("cannot start another request thread: {}", e.getMessage());
+      }
+    }
+  }
+
+  /**
+   * The calling thread has served its request.
+   *
+   * @return false if the thread should exit with {@link ExitReason#RETIRED}
+   */
+  boolean requestFinished() {
+    boolean retires = surplus > 0 && retire();
+    busy.decrementAndGet();
+    return !retires;
+  }
+
+  private synchronized boolean retire() {
+    if (surplus == 0 || busy.get() >= size - 1) {
+      return false;
+    }
+    surplus = surplus - 1;
+    size = size - 1;
+    return true;
+  }
+
+  private void watch() {
+    try {
+      for (long ticks = 1; !awaitEnd(TICK_NANOS); ticks++) {
+        tick.run();
+        if (ticks % TICKS_PER_SHRINK == 0) {
+          shrink();
+        }
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /** Retires the threads that were not needed since the last call. */
+  synchronized void shrink() {
+    surplus = Math.max(0, size - Math.max(minThreads, peak + 1));
+    peak = busy.get();
+  }
+
+  synchronized int running() {
+    return running;
+  }
+
+  /** Waits for the unmount, and then for a limited time for the requests that are in flight. */
+  void awaitEnd() throws InterruptedException {
+    synchronized (this) {
+      while (running > 0 && !unmounted) {
+        wait();
+      }
+    }
+    if (!awaitEnd(drainTimeout.toNanos())) {
+      log.warn(
+          "unmounted; abandoning {} requests that did not finish within {} s: a disk may be"
+              + " hung or a server unreachable",
+          running(),
+          drainTimeout.toSeconds());
+    }
+  }
+
+  private synchronized boolean awaitEnd(long nanos) throws InterruptedException {
+    long end = System.nanoTime() + nanos;
+    for (long left = nanos; running > 0 && left > 0; left = end - System.nanoTime()) {
+      TimeUnit.NANOSECONDS.timedWait(this, left);
+    }
+    return running == 0;
+  }
+}

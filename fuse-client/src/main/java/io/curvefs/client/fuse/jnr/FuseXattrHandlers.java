@@ -1,0 +1,123 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.vfs.XattrHandler;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.SetXattr;
+import io.curvefs.runtime.libc.NativeMemory;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+
+/** Maps FUSE extended attribute requests to VFS calls. Thread-safe. */
+final class FuseXattrHandlers {
+  /** XATTR_CREATE and XATTR_REPLACE, setxattr(2). */
+  private static final int XATTR_CREATE = 1;
+
+  private static final int XATTR_REPLACE = 2;
+
+  private static final ByteString ACLS = ByteString.copyFromUtf8("system.posix_acl_");
+
+  private final XattrHandler xattrs;
+  private final FuseReplies replies;
+  private final FuseRequestRunner requests;
+  private final boolean acls;
+
+  /**
+   * Creates the request handlers.
+   *
+   * @param acls whether the kernel enforces ACLs; if not, ACL attributes are hidden and cannot be
+   *     set
+   */
+  FuseXattrHandlers(
+      XattrHandler xattrs, FuseReplies replies, FuseRequestRunner requests, boolean acls) {
+    this.acls = acls;
+    this.xattrs = xattrs;
+    this.replies = replies;
+    this.requests = requests;
+  }
+
+  void install(FuseCallbackTable callbacks) {
+    callbacks.set(FuseOperation.SETXATTR, this::setxattr);
+    callbacks.set(FuseOperation.GETXATTR, this::getxattr);
+    callbacks.set(FuseOperation.LISTXATTR, this::listxattr);
+    callbacks.set(FuseOperation.REMOVEXATTR, this::removexattr);
+  }
+
+  /**
+   * Sets an attribute. A warmup requested through an attribute can fail with its own ENOENT, which
+   * does not indicate a stale inode.
+   */
+  private void setxattr(
+      long request, long inode, long nameAddress, long value, long size, long flags)
+      throws IOException {
+    ByteString bytes =
+        size == 0 ? ByteString.EMPTY : ByteString.copyFrom(NativeMemory.buffer(value, (int) size));
+    xattrs.set(
+        replies.credentials(request),
+        SetXattr.newBuilder()
+            .setInode(requests.inode(inode).value())
+            .setName(name(nameAddress))
+            .setValue(bytes)
+            .setMustBeNew((flags & XATTR_CREATE) != 0)
+            .setMustExist((flags & XATTR_REPLACE) != 0));
+    replies.done(request);
+  }
+
+  private void getxattr(long request, long inode, long nameAddress, long size) throws IOException {
+    replyXattr(
+        request,
+        size,
+        List.of(
+            xattrs.get(replies.credentials(request), requests.inode(inode), name(nameAddress))));
+  }
+
+  private void listxattr(long request, long inode, long size) throws IOException {
+    ByteString nul = ByteString.copyFrom(new byte[1]);
+    replyXattr(
+        request,
+        size,
+        xattrs.list(replies.credentials(request), requests.inode(inode)).stream()
+            .filter(this::isServed)
+            .map(name -> name.concat(nul))
+            .toList());
+  }
+
+  /**
+   * Replies as getxattr(2) does: with the required size if {@code size} is 0, and with ERANGE if
+   * the value does not fit.
+   */
+  private void replyXattr(long request, long size, List<ByteString> parts)
+      throws ErrorCodeException {
+    int bytes = parts.stream().mapToInt(ByteString::size).sum();
+    if (size == 0) {
+      replies.xattrBytes(request, bytes);
+      return;
+    }
+    if (bytes > size || bytes > FuseReplies.DATA_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.ERANGE);
+    }
+    ByteBuffer data = replies.dataBuffer();
+    parts.forEach(part -> part.copyTo(data));
+    replies.data(request);
+  }
+
+  private void removexattr(long request, long inode, long nameAddress) throws IOException {
+    xattrs.remove(replies.credentials(request), requests.inode(inode), name(nameAddress));
+    replies.done(request);
+  }
+
+  private boolean isServed(ByteString name) {
+    return acls || !name.startsWith(ACLS);
+  }
+
+  private ByteString name(long address) throws ErrorCodeException {
+    ByteString name = FuseRequestRunner.name(address);
+    if (!isServed(name)) {
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
+    }
+    return name;
+  }
+}

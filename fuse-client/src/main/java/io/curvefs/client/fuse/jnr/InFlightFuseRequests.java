@@ -1,0 +1,204 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.libc.NativeMemory;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.IntPredicate;
+import java.util.function.LongConsumer;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks the kernel's requests that have no reply yet.
+ *
+ * <p>Linux does not let a process die while it waits for such a request, which during an outage can
+ * last as long as the timeouts allow. {@link #check} therefore <i>abandons</i> a request whose
+ * caller was killed: the kernel gets EINTR at once, while the work continues and its late reply is
+ * discarded. The kernel then releases its locks and closes the file, so requests that must not
+ * overtake the abandoned one wait here instead. Signals that the caller handles have no effect.
+ * Thread-safe.
+ */
+final class InFlightFuseRequests {
+  private static final Logger log = LoggerFactory.getLogger(InFlightFuseRequests.class);
+  private static final ThreadLocal<InFlightRequest> CURRENT = new ThreadLocal<>();
+  private static final long LOG_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  // Opcodes of linux/fuse.h.
+  private static final int RELEASE = 18;
+  private static final int RELEASEDIR = 29;
+  private static final int SETLKW = 33;
+  private static final int COPY_FILE_RANGE = 47;
+
+  /** FSYNC and FLUSH. */
+  private static final Set<Integer> FLUSHES = Set.of(20, 25);
+
+  /** RENAME and RENAME2. */
+  private static final Set<Integer> RENAMES = Set.of(12, 45);
+
+  /** The opcodes that change attributes, directory entries, data or locks. */
+  private static final Set<Integer> MUTATIONS =
+      Set.of(4, 6, 8, 9, 10, 11, 12, 13, 16, 32, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
+
+  // Offsets in struct fuse_in_header, and in the bodies that name a second inode.
+  private static final int OPCODE = 4;
+  private static final int UNIQUE = 8;
+  private static final int NODE = 16;
+  private static final int PID = 32;
+  private static final int RENAME_TARGET = 40;
+  private static final int COPY_TARGET = 64;
+
+  private final IntPredicate isKilled;
+  private final LongConsumer interrupt;
+  private final LongSupplier nanoTime;
+  private final Set<InFlightRequest> requests = ConcurrentHashMap.newKeySet();
+  private final Set<InFlightRequest> abandoned = ConcurrentHashMap.newKeySet();
+
+  /**
+   * Killed threads. One that is closing many files must not wait for a check after each of them.
+   */
+  private final Set<Integer> dying = ConcurrentHashMap.newKeySet();
+
+  private long loggedAt;
+
+  /** One request, compared by identity. */
+  final class InFlightRequest {
+    private final int opcode;
+    private final long unique;
+    private final long node;
+    private final long otherNode;
+    private final int thread;
+    private final long began = nanoTime.getAsLong();
+    private boolean isDeferred;
+
+    /** Whether an earlier {@link #check} has seen it. */
+    private boolean isSlow;
+
+    @GuardedBy("this")
+    private boolean hasEnded;
+
+    private InFlightRequest(long header) {
+      opcode = NativeMemory.getInt(header + OPCODE);
+      unique = NativeMemory.getLong(header + UNIQUE);
+      node = NativeMemory.getLong(header + NODE);
+      thread = NativeMemory.getInt(header + PID);
+      if (opcode == COPY_FILE_RANGE) {
+        otherNode = NativeMemory.getLong(header + COPY_TARGET);
+      } else {
+        otherNode = RENAMES.contains(opcode) ? NativeMemory.getLong(header + RENAME_TARGET) : node;
+      }
+    }
+
+    private boolean mustFollow(InFlightRequest earlier) {
+      boolean sameInode =
+          node == earlier.node
+              || node == earlier.otherNode
+              || otherNode == earlier.node
+              || otherNode == earlier.otherNode;
+      boolean isOrdered = MUTATIONS.contains(opcode) || FLUSHES.contains(opcode);
+      return sameInode
+          && (opcode == RELEASE
+              || opcode == RELEASEDIR
+              || (isOrdered && MUTATIONS.contains(earlier.opcode)));
+    }
+
+    /** Marks the request as finished after its reply has been sent. */
+    synchronized void end() {
+      hasEnded = true;
+      requests.remove(this);
+      if (!abandoned.isEmpty() && abandoned.remove(this)) {
+        notifyAll();
+      }
+    }
+
+    private synchronized boolean abandon() {
+      return !hasEnded && abandoned.add(this);
+    }
+
+    private synchronized void awaitEnd() throws InterruptedException {
+      while (!hasEnded) {
+        wait();
+      }
+    }
+  }
+
+  /**
+   * Creates an empty tracker.
+   *
+   * @param isKilled whether a fatal signal has reached the thread with this id
+   * @param interrupt replies with EINTR to the request with this id
+   */
+  InFlightFuseRequests(IntPredicate isKilled, LongConsumer interrupt, LongSupplier nanoTime) {
+    this.isKilled = isKilled;
+    this.interrupt = interrupt;
+    this.nanoTime = nanoTime;
+    this.loggedAt = nanoTime.getAsLong();
+  }
+
+  /** Runs the handler of the request at an address, after abandoned ones that it must follow. */
+  void serve(long header, Runnable handler) throws InterruptedException {
+    InFlightRequest request = new InFlightRequest(header);
+    List<InFlightRequest> earlier =
+        abandoned.isEmpty() ? List.of() : abandoned.stream().filter(request::mustFollow).toList();
+    requests.add(request);
+    CURRENT.set(request);
+    if (!dying.isEmpty() && dying.contains(request.thread)) {
+      abandonIfKilled(request);
+    }
+    try {
+      for (InFlightRequest each : earlier) {
+        each.awaitEnd();
+      }
+      handler.run();
+    } finally {
+      if (!request.isDeferred) {
+        request.end();
+      }
+    }
+  }
+
+  /** The calling handler's request stays in flight until another thread ends it. */
+  InFlightRequest defer() {
+    InFlightRequest request = CURRENT.get();
+    request.isDeferred = true;
+    return request;
+  }
+
+  private void abandonIfKilled(InFlightRequest request) {
+    if (isKilled.test(request.thread) && request.abandon()) {
+      log.debug("thread {} was killed; its request continues in the background", request.thread);
+      dying.add(request.thread);
+      interrupt.accept(request.unique);
+    }
+  }
+
+  /** Abandons the requests of killed callers and logs long waits. One thread calls it regularly. */
+  void check() {
+    long now = nanoTime.getAsLong();
+    dying.removeIf(isKilled.negate()::test);
+    int waiting = 0;
+    InFlightRequest oldest = null;
+    for (InFlightRequest request : requests) {
+      if (request.isSlow && request.thread != 0 && !abandoned.contains(request)) {
+        abandonIfKilled(request);
+      }
+      request.isSlow = true;
+      if (request.opcode != SETLKW && now - request.began >= LOG_NANOS) {
+        waiting++;
+        oldest = oldest == null || request.began - oldest.began < 0 ? request : oldest;
+      }
+    }
+    if (oldest != null && now - loggedAt >= LOG_NANOS) {
+      loggedAt = now;
+      log.warn(
+          "{} requests are still waiting, the oldest for {} s (pid {}, inode {}); they continue when the metaservers and the storage respond, and fail after meta_timeout or s3_timeout",
+          waiting,
+          TimeUnit.NANOSECONDS.toSeconds(now - oldest.began),
+          oldest.thread,
+          oldest.node);
+    }
+  }
+}

@@ -1,0 +1,211 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.KeepOpenReply;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Renews a lease for each Raft group that this mount uses, with back-to-back long polls that the
+ * leader completes early to recall cached metadata. Never blocks, because mutations by other mounts
+ * wait for this mount's acknowledgement. Thread-safe.
+ */
+final class MetadataLeaseRenewer implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(MetadataLeaseRenewer.class);
+
+  /**
+   * The deadline of one poll, including retries. The retries reach a new leader as soon as it is
+   * elected.
+   */
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(8);
+
+  /** How long the leader may delay its response to a poll. */
+  private static final int WAIT_MILLIS = 2000;
+
+  /**
+   * The timeout of one attempt. It is short because another mount's mutation may be waiting on a
+   * lost response.
+   */
+  private static final Duration ATTEMPT_TIMEOUT = Duration.ofMillis(WAIT_MILLIS + 1000);
+
+  /** The pause after an immediate response without recalls. */
+  private static final int PAUSE_MILLIS = 10;
+
+  private static final int FAILED_PAUSE_MILLIS = 500;
+
+  /** The pause when no lease is granted because a metaserver runs an older version. */
+  private static final int NO_LEASE_PAUSE_MILLIS = 1000;
+
+  private final MetadataReadLeaseTracker leases;
+  private final LeaderClient leaders;
+  private final OpenFileReporter reporter;
+  private final OpenFileTracker files;
+  private final SessionKeeper sessions;
+  private final ScheduledExecutorService timer;
+  private final Set<RaftGroupId> groups = ConcurrentHashMap.newKeySet();
+  private volatile boolean closed;
+
+  /**
+   * Creates the renewer.
+   *
+   * @param timer must run only short tasks
+   */
+  MetadataLeaseRenewer(
+      MetadataReadLeaseTracker leases,
+      LeaderClient leaders,
+      OpenFileReporter reporter,
+      OpenFileTracker files,
+      SessionKeeper sessions,
+      ScheduledExecutorService timer) {
+    this.leases = leases;
+    this.leaders = leaders;
+    this.reporter = reporter;
+    this.files = files;
+    this.sessions = sessions;
+    this.timer = timer;
+  }
+
+  /** Starts acquiring and renewing a lease of the group, if its leader grants one. */
+  void use(RaftGroupId group) {
+    if (!groups.contains(group) && groups.add(group)) {
+      reporter.markUsed(group);
+      poll(group, 0);
+    }
+  }
+
+  private void pollLater(RaftGroupId group, long acknowledgedRecall, int pauseMillis) {
+    try {
+      timer.schedule(() -> poll(group, acknowledgedRecall), pauseMillis, TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException e) {
+      // already closed
+    }
+  }
+
+  /**
+   * Sends one poll.
+   *
+   * @param acknowledgedRecall see {@code KeepOpenRequest.forgotten}
+   */
+  private void poll(RaftGroupId group, long acknowledgedRecall) {
+    SessionKeeper.ClientSession session = sessions.currentNow();
+    if (closed) {
+      return;
+    }
+    if (session == null) {
+      pollLater(group, acknowledgedRecall, FAILED_PAUSE_MILLIS);
+      return;
+    }
+    leases.useSession(session.id);
+    long sentAt = LeaseClock.nanos();
+    KeepOpenRequest request =
+        reporter
+            .request(session, group)
+            .setWaitMillis(WAIT_MILLIS)
+            .setForgotten(acknowledgedRecall)
+            .build();
+    call(group, request)
+        .whenComplete(
+            (reply, failure) -> {
+              if (failure != null) {
+                failed(group, session, RpcErrors.unwrap(failure));
+              } else if (reply.getSendWhole()) {
+                reporter
+                    .sendFullReport(session, group, reply.getTerm(), Deadline.in(POLL_TIMEOUT))
+                    .whenComplete(
+                        (told, untold) ->
+                            pollLater(group, 0, untold == null ? 0 : FAILED_PAUSE_MILLIS));
+              } else {
+                reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
+                if (reply.getLeaseMillis() > 0) {
+                  long end =
+                      MetadataReadLeaseTracker.expiry(
+                          sentAt, Duration.ofMillis(reply.getLeaseMillis()));
+                  // The leader stops sending recalls to this mount as soon as its session expires.
+                  long latest = Math.min(end, session.leaseEnd());
+                  leases.accept(session.id, group, reply.getLease(), latest);
+                }
+                onResponse(group, session, reply, LeaseClock.nanos() - sentAt);
+              }
+            });
+  }
+
+  private CompletableFuture<KeepOpenReply> call(RaftGroupId group, KeepOpenRequest request) {
+    return leaders.call(
+        group,
+        RpcMethod.KEEP_OPEN,
+        request,
+        KeepOpenReply.class,
+        Deadline.in(POLL_TIMEOUT),
+        ATTEMPT_TIMEOUT);
+  }
+
+  private void onResponse(
+      RaftGroupId group, SessionKeeper.ClientSession session, KeepOpenReply reply, long nanos) {
+    long acknowledgedRecall = reply.getForgetNumber();
+    if (reply.getLease() == 0) {
+      pollLater(group, acknowledgedRecall, NO_LEASE_PAUSE_MILLIS);
+    } else if (reply.getForgetCount() > 0) {
+      acknowledgeRecall(group, session, acknowledgedRecall);
+    } else if (nanos < TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS)) {
+      pollLater(group, acknowledgedRecall, PAUSE_MILLIS);
+    } else {
+      poll(group, acknowledgedRecall);
+    }
+  }
+
+  /**
+   * Acknowledges a recall. Files opened from the cache are reported first, because the leader must
+   * know of them before it removes a file. The recalled files can no longer be opened from the
+   * cache.
+   */
+  private void acknowledgeRecall(
+      RaftGroupId group, SessionKeeper.ClientSession session, long number) {
+    if (!files.hasUnreportedOpens()) {
+      poll(group, number);
+      return;
+    }
+    reporter
+        .reportLocalOpens(session, group, number, Deadline.in(POLL_TIMEOUT))
+        .whenComplete(
+            (told, failure) -> {
+              if (failure == null) {
+                poll(group, number);
+              } else {
+                failed(group, session, RpcErrors.unwrap(failure));
+              }
+            });
+  }
+
+  /** Retries after a failure. The leader repeats unacknowledged recalls in its next response. */
+  private void failed(RaftGroupId group, SessionKeeper.ClientSession session, Throwable failure) {
+    if (failure instanceof ErrorCodeException refused
+        && refused.errorCode() == ErrorCode.SESSION_EXPIRED) {
+      sessions.markExpired(session.id);
+    }
+    log.debug("cannot get a lease from group {}: {}", group, failure.getMessage());
+    pollLater(group, 0, FAILED_PAUSE_MILLIS);
+  }
+
+  @Override
+  public void close() {
+    closed = true;
+    leases.close();
+  }
+}

@@ -1,0 +1,267 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/**
+ * A handle through which commands control a mount on this host, using extended attributes of its
+ * root.
+ */
+public final class MountControlClient {
+  private static final int VALUE_BYTES_MAX = 64 << 10;
+
+  /** EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version. */
+  private static final int NOT_SUPPORTED = 95;
+
+  static final int NO_DATA = 61;
+
+  /**
+   * ENOTCONN: the only error that means the mount process is dead. Any other error comes from a
+   * live process.
+   */
+  private static final int NOT_CONNECTED = 107;
+
+  /** EROFS: the kernel rejects every setxattr on a read-only mount. */
+  static final int READ_ONLY = 30;
+
+  /** O_PATH and O_CLOEXEC. */
+  private static final int PATH_ONLY_FLAGS = 0x280000;
+
+  private static final LibC LIBC = LibC.INSTANCE;
+
+  private final Path root;
+  private final String source;
+
+  private MountControlClient(Path root, String source) {
+    this.root = root;
+    this.source = source;
+  }
+
+  /**
+   * Returns the mount that contains a path.
+   *
+   * @throws IOException if the path is not in a mount, or only a subdirectory of the mount is
+   *     visible here
+   */
+  public static MountControlClient containing(Path path) throws IOException {
+    Optional<MountTable.MountEntry> entry = MountTable.containing(path);
+    if (entry.isEmpty()) {
+      throw new IOException(
+          path + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
+    }
+    MountTable.MountEntry whole = MountTable.requireRootMount(entry.get());
+    return new MountControlClient(whole.point(), whole.source());
+  }
+
+  /** Returns all CurveFS mounts of this host that are visible to this process. */
+  public static List<MountControlClient> all() throws IOException {
+    return MountTable.all().stream()
+        .map(entry -> new MountControlClient(entry.point(), entry.source()))
+        .toList();
+  }
+
+  public Path root() {
+    return root;
+  }
+
+  /**
+   * An open reference to a mount, through which it can be queried even after a lazy unmount. The
+   * mount does not end until this is closed.
+   */
+  public static final class MountReference implements AutoCloseable {
+    private final int descriptor;
+    private final MountControlClient mount;
+
+    private MountReference(int descriptor, String source) {
+      this.descriptor = descriptor;
+      this.mount = new MountControlClient(Path.of("/proc/self/fd/" + descriptor), source);
+    }
+
+    /**
+     * Whether the mount has written data that other mounts cannot see yet, including data in the
+     * write-back journal.
+     */
+    public boolean hasUnwritten() throws IOException {
+      Map<String, Double> values = mount.statistics();
+      return values.getOrDefault(MountMetricsRegistrar.DIRTY_FILES, 1.0) > 0
+          || values.getOrDefault("curvefs.writeback.bytes", 0.0) > 0;
+    }
+
+    @Override
+    public void close() {
+      LIBC.close(descriptor);
+    }
+  }
+
+  /** Opens a reference that keeps the mount alive. */
+  public MountReference hold() throws IOException {
+    int descriptor = LIBC.open(nulTerminated(root), PATH_ONLY_FLAGS, 0);
+    if (descriptor < 0) {
+      throw lastError();
+    }
+    return new MountReference(descriptor, source);
+  }
+
+  /**
+   * Returns the id of the mount process.
+   *
+   * @throws DeadMountException if the process has exited
+   * @throws IOException if the query fails, in which case the process may still be alive
+   */
+  public long pid() throws IOException {
+    return Long.parseLong(get(MountControlHandler.PID));
+  }
+
+  /** Returns the endpoint and bucket. */
+  public String bucket() throws IOException {
+    return get(MountControlHandler.BUCKET);
+  }
+
+  /**
+   * Checks that the file system is still mounted.
+   *
+   * @throws IOException if it is not, with a one-line message
+   */
+  public void requirePresent() throws IOException {
+    if (MountTable.at(root).filter(MountTable.MountEntry::isCurveFs).isEmpty()) {
+      throw new IOException("the mount at " + root + " is gone: it was unmounted");
+    }
+  }
+
+  /** Returns the path of the access log, or empty if it is disabled. */
+  public Optional<Path> accessLog() throws IOException {
+    return Optional.of(get(MountControlHandler.ACCESS_LOG))
+        .filter(path -> !path.isEmpty())
+        .map(path -> Path.of(path));
+  }
+
+  /** Returns the metaserver addresses and file system name that were mounted. */
+  public MountSourceAddress spec() {
+    return MountSourceAddress.parse(source);
+  }
+
+  /** Returns all metrics of the mount, as documented in docs/reference/metrics.md. */
+  public Map<String, Double> statistics() throws IOException {
+    Map<String, Double> values = new TreeMap<>();
+    for (String line : get(MountControlHandler.STATS).lines().toList()) {
+      int blank = line.lastIndexOf(' ');
+      values.put(line.substring(0, blank), Double.parseDouble(line.substring(blank + 1)));
+    }
+    return values;
+  }
+
+  /** Returns the write-back backlog, or empty if the mount has no journal. */
+  public Optional<BacklogStatus> backlog() throws IOException {
+    return BacklogStatusFormat.parse(get(MountControlHandler.WRITEBACK));
+  }
+
+  /**
+   * Acknowledged writes that are not yet in the object store.
+   *
+   * @param directory the journal's directory
+   * @param failure why the last upload attempt failed; empty if it succeeded
+   * @param damaged descriptions of the first ranges that were lost on the journal's disk
+   */
+  public record BacklogStatus(
+      long files, long bytes, String directory, String failure, List<String> damaged) {}
+
+  /** Makes the mount leave its backlog in the journal at unmount. */
+  public void leaveBacklog() throws IOException {
+    setAttribute(
+        MountControlHandler.WRITEBACK, MountControlHandler.LEAVE.getBytes(StandardCharsets.UTF_8));
+  }
+
+  /** Drops all caches of the mount, so that the next reads are cold. */
+  public void dropCaches() throws IOException {
+    drop("1");
+  }
+
+  /**
+   * Drops the in-memory caches, including the kernel's, so that the next reads come from lower
+   * tiers if those have the data.
+   */
+  public void dropMemory() throws IOException {
+    drop(MountControlHandler.MEMORY_ONLY);
+  }
+
+  private void drop(String what) throws IOException {
+    try {
+      setAttribute(MountControlHandler.DROP_CACHES, what.getBytes(StandardCharsets.UTF_8));
+    } catch (AttributeException e) {
+      if (e.errno != READ_ONLY) {
+        throw e;
+      }
+      attribute(MountControlHandler.DROP_CACHES_VIA_GET + what);
+    }
+  }
+
+  private String get(String name) throws IOException {
+    return new String(attribute(name), StandardCharsets.UTF_8);
+  }
+
+  /** Thrown when the mount rejects an attribute request or does not respond. */
+  static final class AttributeException extends IOException {
+    private static final long serialVersionUID = 1;
+    final int errno;
+
+    AttributeException(String message, int errno) {
+      super(message);
+      this.errno = errno;
+    }
+  }
+
+  /**
+   * Reads an extended attribute of the root.
+   *
+   * @throws AttributeException with the errno
+   */
+  byte[] attribute(String name) throws IOException {
+    byte[] value = new byte[VALUE_BYTES_MAX];
+    long length = LIBC.getxattr(nulTerminated(root), name, value, value.length);
+    if (length < 0) {
+      throw lastError();
+    }
+    return Arrays.copyOf(value, (int) length);
+  }
+
+  /**
+   * Sets an attribute of the root.
+   *
+   * @throws AttributeException with the errno
+   */
+  void setAttribute(String name, byte[] value) throws IOException {
+    if (LIBC.setxattr(nulTerminated(root), name, value, value.length, 0) != 0) {
+      throw lastError();
+    }
+  }
+
+  private static byte[] nulTerminated(Path path) {
+    byte[] bytes = FileNameCodec.bytes(path);
+    return Arrays.copyOf(bytes, bytes.length + 1);
+  }
+
+  private IOException lastError() {
+    int errno = Errno.last();
+    if (errno == NOT_CONNECTED) {
+      return new DeadMountException(root);
+    }
+    if (errno == Errno.EACCES || errno == Errno.EPERM) {
+      return new AttributeException(
+          "permission denied: this requires write access to the directory " + root, errno);
+    }
+    return new AttributeException(
+        errno == NOT_SUPPORTED || errno == NO_DATA
+            ? "the mount at " + root + " does not support this request: it may run an older version"
+            : "the request to the mount at " + root + " failed (errno " + errno + "): see its log",
+        errno);
+  }
+}

@@ -1,0 +1,165 @@
+package io.curvefs.client.mount;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.warmup.WarmupProtocol;
+import io.curvefs.client.warmup.WarmupXattrs;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.metrics.MeterValues;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.io.IOException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves the control interface of a mount: extended attributes, mostly of its root, through which
+ * commands query and control it. Thread-safe.
+ */
+final class MountControlHandler implements ControlXattrs {
+  static final String PID = PREFIX + "pid";
+  static final String STATS = PREFIX + "stats";
+  static final String BUCKET = PREFIX + "bucket";
+  static final String ACCESS_LOG = PREFIX + "access_log";
+  static final String DROP_CACHES = PREFIX + "drop_caches";
+
+  /**
+   * The getxattr variant of {@link #DROP_CACHES}, for read-only mounts. The rest of the attribute
+   * name selects what to drop.
+   */
+  static final String DROP_CACHES_VIA_GET = DROP_CACHES + ".";
+
+  /**
+   * Reports the write-back backlog. Setting it to {@link #LEAVE} leaves the backlog in the journal
+   * at unmount.
+   */
+  static final String WRITEBACK = PREFIX + "writeback";
+
+  static final String LEAVE = "leave";
+
+  /** Reports why warmup is currently unavailable; empty if it is available. */
+  static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
+
+  private final String bucket;
+  private final String accessLog;
+
+  private final MeterRegistry registry;
+  private final UploadBacklog backlog;
+  private final MountWarmupController warmup;
+  private final ControlXattrs trees;
+  private final CacheDropper dropper;
+  private final Runnable leaveBacklog;
+
+  /**
+   * The value of {@link #DROP_CACHES} that drops only the memory tier. Any other value drops all
+   * caches.
+   */
+  static final String MEMORY_ONLY = "memory";
+
+  /** Drops the mount's caches. */
+  @FunctionalInterface
+  interface CacheDropper {
+    /**
+     * Drops the caches.
+     *
+     * @param memoryOnly whether to drop only the memory tier, so that the next reads come from
+     *     lower tiers; the kernel's caches and the metadata cache are then kept
+     */
+    void drop(boolean memoryOnly) throws IOException;
+  }
+
+  /**
+   * Creates the control interface.
+   *
+   * @param bucket the endpoint and bucket, for display
+   * @param accessLog the path of the access log; empty if there is none
+   * @param leaveBacklog makes the mount leave its backlog in the journal at unmount
+   */
+  MountControlHandler(
+      String bucket,
+      String accessLog,
+      MeterRegistry registry,
+      UploadBacklog backlog,
+      MountWarmupController warmup,
+      ControlXattrs trees,
+      CacheDropper dropper,
+      Runnable leaveBacklog) {
+    this.bucket = bucket;
+    this.accessLog = accessLog;
+    this.registry = registry;
+    this.backlog = backlog;
+    this.warmup = warmup;
+    this.trees = trees;
+    this.dropper = dropper;
+    this.leaveBacklog = leaveBacklog;
+  }
+
+  @Override
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws IOException {
+    if (name.startsWith(TREE_PREFIX)) {
+      return trees.get(caller, inode, name);
+    }
+    if (name.startsWith(DROP_CACHES_VIA_GET)) {
+      warmup.rights().require(caller); // the kernel checks only read permission
+      drop(name.substring(DROP_CACHES_VIA_GET.length()));
+      return ByteString.EMPTY;
+    }
+    if (name.startsWith(WarmupProtocol.PREFIX)) {
+      return switch (name) {
+        case WarmupXattrs.OP -> warmup.curveFs().get(inode);
+        case WarmupXattrs.LIST -> warmup.curveFs().list();
+        case PROBLEM -> ByteString.copyFromUtf8(warmup.unavailableReason());
+        default -> {
+          String command = name.substring(WarmupProtocol.PREFIX.length());
+          if (WarmupProtocol.isPrivileged(command)) {
+            warmup.rights().require(caller); // the kernel checks only read permission
+          }
+          yield warmup.attributes().get(command);
+        }
+      };
+    }
+    return switch (name) {
+      case PID -> ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
+      case BUCKET -> ByteString.copyFromUtf8(bucket);
+      case ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
+      case STATS -> {
+        StringBuilder text = new StringBuilder();
+        MeterValues.of(registry)
+            .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
+        yield ByteString.copyFromUtf8(text.toString());
+      }
+      case WRITEBACK -> {
+        backlog.expedite(); // umount polls until the backlog is empty; stats reads it once
+        yield ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
+      }
+      default -> null;
+    };
+  }
+
+  @Override
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException {
+    if (name.startsWith(TREE_PREFIX)) {
+      return trees.set(caller, inode, name, value);
+    }
+    // the kernel checks only this inode's permissions, which is not enough
+    warmup.rights().require(caller);
+    if (name.equals(WarmupXattrs.OP)) {
+      warmup.curveFs().set(inode, value);
+      return true;
+    }
+    if (name.startsWith(WarmupProtocol.PREFIX)) {
+      return warmup.attributes().set(name.substring(WarmupProtocol.PREFIX.length()), value);
+    }
+    if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE)) {
+      leaveBacklog.run();
+      return true;
+    }
+    return name.equals(DROP_CACHES) && drop(value.toStringUtf8());
+  }
+
+  private boolean drop(String what) throws IOException {
+    dropper.drop(what.equals(MEMORY_ONLY));
+    return true;
+  }
+}

@@ -1,0 +1,156 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.TierStatistics;
+import io.curvefs.cache.memcached.MemcachedServerCapacity;
+import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.file.WriteBackBacklogStats;
+import io.curvefs.client.mount.options.WritebackOptions;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectStoreMetrics.Snapshot;
+import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
+import io.curvefs.runtime.metrics.ProcessMeters;
+import io.micrometer.core.instrument.FunctionCounter;
+import io.micrometer.core.instrument.FunctionTimer;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.util.concurrent.TimeUnit;
+import java.util.function.DoubleSupplier;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.function.ToDoubleFunction;
+import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Registers the metrics of a mount, which are documented in docs/reference/metrics.md. This class
+ * exports the counters that components keep themselves; FUSE and metaserver requests are metered
+ * where they are handled. Thread-safe.
+ */
+final class MountMetricsRegistrar {
+  /** The number of dirty files. An unmount also waits for this to reach 0. */
+  static final String DIRTY_FILES = "curvefs.write.files.dirty";
+
+  private final MeterRegistry registry;
+
+  MountMetricsRegistrar(MeterRegistry registry) {
+    this.registry = registry;
+  }
+
+  /** Registers the metrics that every mount has. */
+  void register(DirtyMemoryLimiter writeBuffer, Vfs vfs, @Nullable AccessLog accessLog) {
+    PagePool pool = writeBuffer.pool();
+    gauge("curvefs.buffer.bytes.used", () -> (long) pool.inUse() * PagePool.PAGE_BYTES);
+    gauge("curvefs.buffer.bytes.max", () -> (long) pool.capacity() * PagePool.PAGE_BYTES);
+    counter("curvefs.buffer.waits", pool::waits);
+    gauge("curvefs.write.buffer.bytes.used", writeBuffer::bytesUsed);
+    gauge("curvefs.handles.open", vfs::openHandles);
+    gauge(DIRTY_FILES, vfs::dirtyFiles);
+    counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
+    counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());
+    ProcessMeters.register(registry);
+  }
+
+  /** Registers the write-back metrics, which are all 0 without a journal. */
+  void register(UploadBacklog backlog, WritebackOptions options) {
+    Function<ToDoubleFunction<WriteBackBacklogStats>, DoubleSupplier> staged =
+        value -> () -> backlog.staged().map(value::applyAsDouble).orElse(0.0);
+    gauge("curvefs.writeback.files", staged.apply(WriteBackBacklogStats::files));
+    gauge("curvefs.writeback.blocks", staged.apply(WriteBackBacklogStats::blocks));
+    gauge("curvefs.writeback.bytes", staged.apply(WriteBackBacklogStats::bytes));
+    gauge("curvefs.writeback.journal.bytes", staged.apply(WriteBackBacklogStats::storedBytes));
+    gauge("curvefs.writeback.journal.bytes.max", () -> options.enabled() ? options.bytesMax() : 0);
+    gauge(
+        "curvefs.writeback.oldest.seconds",
+        staged.apply(usage -> usage.oldest().toMillis() / 1000.0));
+    counter("curvefs.writeback.throttled", staged.apply(WriteBackBacklogStats::throttled));
+    counter("curvefs.writeback.failures", staged.apply(WriteBackBacklogStats::failures));
+    gauge("curvefs.writeback.failing", staged.apply(usage -> usage.failure() == null ? 0 : 1));
+    gauge("curvefs.writeback.damaged", staged.apply(usage -> usage.damaged().size()));
+  }
+
+  /** Registers the object store metrics. */
+  void register(ObjectStoreMetrics objects) {
+    requests(objects, Verb.PUT, Snapshot::puts);
+    requests(objects, Verb.GET, Snapshot::gets);
+    requests(objects, Verb.DELETE, Snapshot::deletes);
+    requests(objects, Verb.LIST, Snapshot::lists);
+    requests(objects, Verb.HEAD, Snapshot::heads);
+    counter("curvefs.s3.retries", () -> objects.snapshot().retries());
+    counter("curvefs.s3.reissued", objects::reissuedGets);
+    counter("curvefs.s3.errors", () -> objects.snapshot().errors());
+    counter("curvefs.s3.outages", objects::outages);
+    gauge("curvefs.s3.outage.seconds", objects::outageSeconds);
+    counter("curvefs.s3.bytes.sent", () -> objects.snapshot().bytesSent());
+    counter("curvefs.s3.bytes.received", () -> objects.snapshot().bytesReceived());
+  }
+
+  private void requests(ObjectStoreMetrics objects, Verb verb, ToLongFunction<Snapshot> requests) {
+    counter(
+        "curvefs.s3.requests", () -> requests.applyAsLong(objects.snapshot()), "verb", verb.name());
+    FunctionTimer.builder(
+            "curvefs.s3.answers",
+            objects,
+            all -> all.attemptsEnded(verb),
+            all -> all.nanos(verb),
+            TimeUnit.NANOSECONDS)
+        .tags("verb", verb.name())
+        .register(registry);
+  }
+
+  /** Registers the metrics of the cache tiers. */
+  void register(BlockCache cache) {
+    tier("memory", () -> cache.statistics().memory());
+    tier("disk", () -> cache.statistics().disk());
+    tier("memcached", () -> cache.statistics().memcached());
+    counter("curvefs.cache.loads", () -> cache.statistics().sourceLoads());
+    counter("curvefs.cache.prefetches", () -> cache.statistics().prefetchesIssued());
+    counter("curvefs.cache.prefetches.dropped", () -> cache.statistics().prefetchesDropped());
+    counter("curvefs.cache.leases.acquired", () -> cache.statistics().leases().acquired());
+    counter("curvefs.cache.leases.waits", () -> cache.statistics().leases().waits());
+    counter(
+        "curvefs.cache.leases.wait.seconds", () -> cache.statistics().leases().waitNanos() / 1e9);
+    counter("curvefs.cache.leases.timeouts", () -> cache.statistics().leases().timeouts());
+  }
+
+  /** The capacity of the memcached servers in service. */
+  void register(MemcachedTier memcached) {
+    Function<ToLongFunction<MemcachedServerCapacity>, DoubleSupplier> sum =
+        bytes -> () -> memcached.capacities().stream().mapToLong(bytes).sum();
+    gauge("curvefs.memcached.memory.bytes.max", sum.apply(MemcachedServerCapacity::memoryBytes));
+    gauge("curvefs.memcached.ssd.bytes.max", sum.apply(MemcachedServerCapacity::ssdBytes));
+    gauge("curvefs.memcached.usable.bytes", sum.apply(MemcachedServerCapacity::usableBytes));
+  }
+
+  private void tier(String name, Supplier<TierStatistics> tier) {
+    counter("curvefs.cache.hits", () -> tier.get().hits(), "tier", name);
+    counter("curvefs.cache.misses", () -> tier.get().misses(), "tier", name);
+    counter("curvefs.cache.bytes.served", () -> tier.get().bytesServed(), "tier", name);
+    counter("curvefs.cache.bytes.stored", () -> tier.get().bytesStored(), "tier", name);
+    counter("curvefs.cache.evictions", () -> tier.get().evictions(), "tier", name);
+    counter("curvefs.cache.drops", () -> tier.get().drops(), "tier", name);
+    counter("curvefs.cache.errors", () -> tier.get().errors(), "tier", name);
+    gauge("curvefs.cache.blocks", () -> tier.get().entries(), "tier", name);
+    gauge("curvefs.cache.bytes", () -> tier.get().bytes(), "tier", name);
+  }
+
+  /**
+   * Registers a monotonic counter. A meter references its object weakly and its function strongly,
+   * so the function captures the value.
+   */
+  private void counter(String name, DoubleSupplier value, String... tags) {
+    FunctionCounter.builder(name, registry, same -> value.getAsDouble())
+        .tags(tags)
+        .register(registry);
+  }
+
+  /** Registers a gauge. */
+  private void gauge(String name, DoubleSupplier value, String... tags) {
+    Gauge.builder(name, value::getAsDouble).tags(tags).register(registry);
+  }
+}

@@ -1,0 +1,251 @@
+package io.curvefs.client.mount;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.vfs.OpenListener;
+import io.curvefs.client.warmup.WarmupControlHandler;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupXattrs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Manages the warmup jobs of a mount. If the job store cannot be opened the mount still works, but
+ * warmup requests fail until it can be. Thread-safe.
+ */
+final class MountWarmupController implements OpenListener, AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(MountWarmupController.class);
+  private static final String NOTHING_TO_WARM =
+      "its files are on volumes, which mounts read directly: there is no cache to warm";
+  private static final int READ_BYTES = 1 << 20;
+  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+  private final NamespaceClient namespace;
+  private final FileIoProvider data;
+  private final @Nullable WarmupCacheAccess tiers;
+  private final InodeId root;
+  private final Path mountPoint;
+  private final Path directory;
+  private final boolean readOnly;
+  private final long transferBytes;
+  private final MeterRegistry registry;
+
+  private final MountControlAuthorizer rights;
+
+  private volatile @Nullable ActiveWarmup open;
+
+  /**
+   * The last attempt to open the job store, or null if there was none. It may never complete if the
+   * disk hangs.
+   */
+  @GuardedBy("this")
+  private @Nullable CompletableFuture<ActiveWarmup> opening;
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  private record ActiveWarmup(
+      WarmupJobScheduler jobs, WarmupControlHandler attributes, WarmupXattrs curveFs) {}
+
+  MountWarmupController(
+      NamespaceClient namespace,
+      DataPath path,
+      InodeId root,
+      Path mountPoint,
+      MountOptions options,
+      long transferBytes,
+      MeterRegistry registry)
+      throws IOException {
+    this.rights = MountControlAuthorizer.ofThisProcess(() -> namespace.attributes(root));
+    this.namespace = namespace;
+    this.data = path.fileIoProvider();
+    this.tiers = path.tiers();
+    this.root = root;
+    this.mountPoint = mountPoint;
+    this.directory =
+        directory(
+            options.diskCache().directories().get(0),
+            namespace.meta().fileSystem().getUuid(),
+            mountPoint);
+    this.readOnly = options.readOnly();
+    this.transferBytes = transferBytes;
+    this.registry = registry;
+  }
+
+  /** Returns the directory that stores the jobs of a mount point. */
+  static Path directory(Path cacheDirectory, String fileSystemUuid, Path mountPoint) {
+    UUID name = UUID.nameUUIDFromBytes(mountPoint.toString().getBytes(StandardCharsets.UTF_8));
+    return cacheDirectory.resolve("warmup").resolve(fileSystemUuid).resolve(name.toString());
+  }
+
+  /** Resumes the jobs of earlier mounts, now or as soon as the job store can be opened. */
+  void start() {
+    String problem = unavailableReason();
+    if (!problem.isEmpty() && tiers != null) {
+      log.warn("warmup is unavailable for now: {}", problem);
+      new DefaultThreadFactory("warmup-retry", true).newThread(this::retryOpen).start();
+    }
+  }
+
+  private void retryOpen() {
+    try {
+      while (!awaitClosed() && !unavailableReason().isEmpty()) {}
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /** Waits one retry interval for the mount to close, and returns whether it has. */
+  private synchronized boolean awaitClosed() throws InterruptedException {
+    if (!closed) {
+      TimeUnit.NANOSECONDS.timedWait(this, RETRY_NANOS);
+    }
+    return closed;
+  }
+
+  /** Returns a one-line reason why warmup is unavailable, or an empty string if it is available. */
+  String unavailableReason() {
+    try {
+      open();
+      return "";
+    } catch (IOException e) {
+      return String.valueOf(e.getMessage());
+    }
+  }
+
+  MountControlAuthorizer rights() {
+    return rights;
+  }
+
+  private ActiveWarmup open() throws IOException {
+    ActiveWarmup opened = open;
+    return opened == null
+        ? AbandonableCallRunner.await(
+            "the disk of " + directory, opening(), AbandonableCallRunner.RESPONSE_TIMEOUT)
+        : opened;
+  }
+
+  /**
+   * Returns the pending or successful attempt to open the job store, and starts a new one if
+   * necessary.
+   */
+  private synchronized CompletableFuture<ActiveWarmup> opening() throws IOException {
+    if (closed) {
+      throw new IOException("the mount is shutting down");
+    }
+    WarmupCacheAccess filled = tiers;
+    if (filled == null) {
+      throw new IOException(NOTHING_TO_WARM);
+    }
+    CompletableFuture<ActiveWarmup> attempt = opening;
+    if (attempt == null || attempt.isCompletedExceptionally()) {
+      attempt = AbandonableCallRunner.start("warmup-open", () -> openNow(filled));
+      opening = attempt;
+    }
+    return attempt;
+  }
+
+  private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
+    WarmupJobScheduler jobs =
+        WarmupJobScheduler.open(
+            namespace, root, mountPoint, filled, directory, transferBytes, registry);
+    ActiveWarmup opened =
+        new ActiveWarmup(
+            jobs,
+            new WarmupControlHandler(jobs, readOnly),
+            new WarmupXattrs(jobs, mountPoint.toString(), this::read));
+    synchronized (this) {
+      if (!closed) {
+        open = opened;
+        return opened;
+      }
+    }
+    jobs.close();
+    throw new IOException("the mount has shut down");
+  }
+
+  WarmupControlHandler attributes() throws IOException {
+    return open().attributes;
+  }
+
+  WarmupXattrs curveFs() throws IOException {
+    return open().curveFs;
+  }
+
+  @Override
+  public void opened(InodeId inode) {
+    ActiveWarmup opened = open;
+    if (opened != null) {
+      opened.jobs.opened(inode);
+    }
+  }
+
+  @Override
+  public void closed(InodeId inode) {
+    ActiveWarmup opened = open;
+    if (opened != null) {
+      opened.jobs.closed(inode);
+    }
+  }
+
+  private void read(InodeId inode, WarmupXattrs.MountFileReader.ContentConsumer part)
+      throws IOException {
+    if (!namespace.attributes(inode).isRegular()) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    NamespaceClient.OpenedInode opened = namespace.open(inode);
+    try {
+      FileIo file = data.open(inode);
+      try {
+        file.opened(opened);
+        Attributes attributes = file.withUncommitted(opened::attributes);
+        ReadPatternTracker stream = file.stream(READ_BYTES);
+        ByteBuffer buffer = ByteBuffer.allocateDirect(READ_BYTES);
+        for (long at = 0; at < attributes.length(); at += buffer.position()) {
+          buffer.clear();
+          if (file.read(stream, at, buffer, attributes) == 0) {
+            return;
+          }
+          part.take(ByteString.copyFrom(buffer.duplicate().flip()));
+        }
+      } finally {
+        data.close(file);
+      }
+    } finally {
+      namespace.close(inode);
+    }
+  }
+
+  @Override
+  public void close() throws IOException {
+    synchronized (this) {
+      closed = true;
+      notifyAll();
+    }
+    ActiveWarmup opened = open;
+    if (opened != null) {
+      opened.jobs.close();
+    }
+  }
+}

@@ -1,0 +1,63 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Flushes all dirty data when a mount ends. Applications wait through a long outage, but an unmount
+ * or shutdown must not, so the flush is abandoned once it has stalled for a while. Thread-safe.
+ */
+final class UnmountFlusher {
+  private static final Logger log = LoggerFactory.getLogger(UnmountFlusher.class);
+
+  private final Runnable flush;
+  private final LongSupplier dirtyBytes;
+  private final Duration stallTimeout;
+  private volatile boolean isAbandoned;
+
+  /**
+   * Creates the flush.
+   *
+   * @param stallTimeout how long the amount of dirty data may stay unchanged before the flush is
+   *     abandoned
+   */
+  UnmountFlusher(Runnable flush, LongSupplier dirtyBytes, Duration stallTimeout) {
+    this.flush = flush;
+    this.dirtyBytes = dirtyBytes;
+    this.stallTimeout = stallTimeout;
+  }
+
+  /**
+   * Runs the flush and returns whether it completed. Once a flush has been abandoned, later calls
+   * do not wait.
+   */
+  boolean run() {
+    long before = dirtyBytes.getAsLong();
+    CompletableFuture<Boolean> done =
+        AbandonableCallRunner.start("final-flush", Executors.callable(flush, true));
+    while (!isAbandoned) {
+      try {
+        return AbandonableCallRunner.await("the final flush", done, stallTimeout);
+      } catch (AbandonableCallRunner.WorkTimeoutException e) {
+        long now = dirtyBytes.getAsLong();
+        if (now == before) {
+          isAbandoned = true;
+          log.error(
+              "the final flush made no progress for {} s: data that was written but not yet fsynced or closed is lost",
+              stallTimeout.toSeconds());
+        }
+        before = now;
+      } catch (IOException e) {
+        log.error("the final flush failed", e);
+        return false;
+      }
+    }
+    return false;
+  }
+}

@@ -1,0 +1,226 @@
+package io.curvefs.client.mount;
+
+import static io.curvefs.client.mount.MountControlClient.NO_DATA;
+import static io.curvefs.client.mount.MountControlClient.READ_ONLY;
+
+import io.curvefs.client.mount.MountControlClient.AttributeException;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupProtocol;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A handle through which commands manage the warmup jobs of a mount on this host. Not thread-safe.
+ */
+public final class WarmupControlClient {
+
+  /** EIO. */
+  private static final int EIO = 5;
+
+  private final MountControlClient mount;
+  private boolean readOnly;
+
+  public WarmupControlClient(MountControlClient mount) {
+    this.mount = mount;
+  }
+
+  public MountControlClient mount() {
+    return mount;
+  }
+
+  /** A job request whose paths are being sent to the mount. */
+  public final class JobSubmission {
+    private final String token = UUID.randomUUID().toString().replace("-", "");
+    private final ByteArrayOutputStream buffered = new ByteArrayOutputStream();
+
+    private JobSubmission(WarmupJobRequest request) throws IOException {
+      add(WarmupProtocol.json(request));
+    }
+
+    /**
+     * Adds a path to the request.
+     *
+     * @param path in the format of {@link io.curvefs.client.warmup.WarmupPathListReader}, without
+     *     the NUL
+     */
+    public void add(byte[] path) throws IOException {
+      buffered.write(path);
+      buffered.write(0);
+      if (buffered.size() >= WarmupProtocol.PART_BYTES) {
+        flush();
+      }
+    }
+
+    /**
+     * Replaces an uninformative errno with the mount's reason for rejecting the request, if it
+     * gives one.
+     */
+    private IOException explained(AttributeException failure) {
+      try {
+        WarmupProtocol.AddResponse answer = response();
+        return answer.refusal().isEmpty() ? failure : new IOException(answer.refusal(), failure);
+      } catch (IOException e) {
+        return failure;
+      }
+    }
+
+    private WarmupProtocol.AddResponse response() throws IOException {
+      return WarmupProtocol.parse(
+          get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token),
+          WarmupProtocol.AddResponse.class);
+    }
+
+    private void flush() throws IOException {
+      byte[] bytes = buffered.toByteArray();
+      buffered.reset();
+      int at = 0;
+      while (at < bytes.length) {
+        int most = readOnly ? WarmupProtocol.NAME_PAYLOAD_BYTES : WarmupProtocol.PART_BYTES;
+        int to = Math.min(bytes.length, at + most - token.length() - 1);
+        try {
+          if (sendCommand(WarmupProtocol.PART, WarmupProtocol.part(token, bytes, at, to))) {
+            at = to;
+          }
+        } catch (AttributeException e) {
+          throw explained(e);
+        }
+      }
+    }
+
+    /**
+     * Starts the job.
+     *
+     * @return the job id
+     * @throws IOException with a one-line reason if the job was not started
+     */
+    public int begin() throws IOException {
+      flush();
+      byte[] ascii = token.getBytes(StandardCharsets.US_ASCII);
+      while (!sendCommand(WarmupProtocol.ADD, ascii)) {}
+      WarmupProtocol.AddResponse answer = response();
+      if (answer.job() == 0) {
+        throw new IOException(answer.refusal());
+      }
+      return answer.job();
+    }
+  }
+
+  public JobSubmission request(WarmupJobRequest request) throws IOException {
+    return new JobSubmission(request);
+  }
+
+  private byte[] get(String name) throws IOException {
+    try {
+      return mount.attribute(name);
+    } catch (AttributeException e) {
+      throw withReason(e);
+    }
+  }
+
+  private void set(String name, byte[] value) throws IOException {
+    try {
+      mount.setAttribute(name, value);
+    } catch (AttributeException e) {
+      throw withReason(e);
+    }
+  }
+
+  /**
+   * Adds the mount's explanation to an EIO, with which all requests fail while warmup is
+   * unavailable.
+   */
+  private IOException withReason(AttributeException failure) {
+    if (failure.errno != EIO) {
+      return failure;
+    }
+    try {
+      String problem =
+          new String(mount.attribute(MountControlHandler.PROBLEM), StandardCharsets.UTF_8);
+      return problem.isEmpty()
+          ? failure
+          : new IOException("the mount at " + mount.root() + ": " + problem, failure);
+    } catch (IOException e) {
+      return failure;
+    }
+  }
+
+  /**
+   * Sends a command. Returns false if the mount has just turned out to be read-only, in which case
+   * the caller must resend it.
+   */
+  private boolean sendCommand(String verb, byte[] value) throws IOException {
+    if (readOnly) {
+      get(WarmupProtocol.readOnlyCommandName(verb, value));
+      return true;
+    }
+    try {
+      set(WarmupProtocol.PREFIX + verb, value);
+      return true;
+    } catch (AttributeException e) {
+      if (e.errno != READ_ONLY) {
+        throw e;
+      }
+      readOnly = true;
+      return false;
+    }
+  }
+
+  /** Returns the mount's jobs, oldest first. */
+  public List<WarmupJobStatus> jobs() throws IOException {
+    return WarmupProtocol.jobs(this::find);
+  }
+
+  public Optional<WarmupJobStatus> job(int id) throws IOException {
+    byte[] json = find(WarmupProtocol.JOB + id);
+    return json == null
+        ? Optional.empty()
+        : Optional.of(WarmupProtocol.parse(json, WarmupJobStatus.class));
+  }
+
+  private byte @Nullable [] find(String name) throws IOException {
+    try {
+      return get(WarmupProtocol.PREFIX + name);
+    } catch (AttributeException e) {
+      if (e.errno == NO_DATA) {
+        return null;
+      }
+      throw e;
+    }
+  }
+
+  /** Cancels a job. Returns false if it does not exist. */
+  public boolean cancel(int id) throws IOException {
+    byte[] value = Integer.toString(id).getBytes(StandardCharsets.US_ASCII);
+    try {
+      while (!sendCommand(WarmupProtocol.CANCEL, value)) {}
+      return true;
+    } catch (AttributeException e) {
+      if (e.errno == NO_DATA) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /** Returns a page of the files that failed. */
+  public WarmupJobScheduler.ResultPage failed(int id, long offset) throws IOException {
+    return records(WarmupProtocol.FAILED, id, offset);
+  }
+
+  /** Returns a page of the files that were skipped. */
+  public WarmupJobScheduler.ResultPage skipped(int id, long offset) throws IOException {
+    return records(WarmupProtocol.SKIPPED, id, offset);
+  }
+
+  private WarmupJobScheduler.ResultPage records(String what, int id, long offset)
+      throws IOException {
+    return WarmupProtocol.parseRecords(get(WarmupProtocol.PREFIX + what + id + "." + offset));
+  }
+}

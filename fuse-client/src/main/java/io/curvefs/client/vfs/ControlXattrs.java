@@ -1,0 +1,52 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Virtual extended attributes through which commands communicate with the mount process, wherever
+ * they run. Most exist only on the mount's root, a few on every inode. Their names start with
+ * {@code curvefs.}; they are neither stored nor listed.
+ */
+public interface ControlXattrs {
+  String PREFIX = "curvefs.";
+
+  /** Attributes with this prefix exist on every inode; all others only on the root. */
+  String ANY_INODE_PREFIX = PREFIX + "warmup.op";
+
+  /**
+   * The attributes of tree jobs, which exist on every inode. The kernel checks no permissions on
+   * the inode for the system namespace.
+   */
+  String TREE_PREFIX = "system.curvefs.tree.";
+
+  /** The credentials of the calling process. Valid only until the call returns. */
+  interface CallerCredentials {
+    int uid();
+
+    int gid();
+
+    /** The id of the calling thread, or 0 if it is outside the mount's pid namespace. */
+    int thread();
+
+    /** Whether the caller is a member of the group, as its primary or a supplementary group. */
+    boolean isInGroup(int gid);
+  }
+
+  /**
+   * Returns the attribute's current value, or null if there is no such attribute. The kernel has
+   * already checked that the caller may read the inode.
+   */
+  @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name) throws IOException;
+
+  /**
+   * Executes the command that setting the attribute represents. The kernel has already checked that
+   * the caller may write to the inode.
+   *
+   * @return false if there is no such attribute
+   */
+  boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException;
+}

@@ -1,0 +1,327 @@
+package io.curvefs.client.vfs;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.HeldFileLocks;
+import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongPredicate;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The locks that processes on this host hold on one file, as recorded by the metaservers. Locks
+ * also order visibility between hosts: written data is committed before a lock is released, and the
+ * next holder has no older data in any cache. Thread-safe; the monitor is held during requests to
+ * keep them in order.
+ */
+final class HostFileLocks {
+  private static final Logger log = LoggerFactory.getLogger(HostFileLocks.class);
+
+  private final InodeId inode;
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+
+  /**
+   * Includes lost locks until their owners release them. The session of each is {@link
+   * HeldFileLocks#first} of its claim. Written under the monitor.
+   */
+  private volatile List<FileLock> held = List.of();
+
+  /** The claims of {@link #held}, oldest first; all but the last are lost. */
+  @GuardedBy("this")
+  private final List<HeldFileLocks> claims = new ArrayList<>();
+
+  /** The handle through which each owner last took a lock. */
+  private final Map<LockOwner, Long> handles = new ConcurrentHashMap<>();
+
+  /** Owners that have closed the file and whose locks are not yet released at the metaservers. */
+  private final Set<LockOwner> departedOwners = ConcurrentHashMap.newKeySet();
+
+  /** Number of threads using this object; guarded by the map that contains it. */
+  int users;
+
+  HostFileLocks(InodeId inode, NamespaceClient namespace, OpenFiles files) {
+    this.inode = inode;
+    this.namespace = namespace;
+    this.files = files;
+  }
+
+  List<FileLock> held() {
+    return held;
+  }
+
+  /** Returns the locks of other local owners that conflict with {@code wanted}. */
+  List<FileLock> conflicts(FileLock wanted) {
+    LockOwner owner = LockOwner.of(wanted);
+    return held.stream()
+        .filter(other -> !owner.owns(other) && LockList.conflictsWith(other, wanted))
+        .toList();
+  }
+
+  /**
+   * Acquires, changes or releases a lock.
+   *
+   * @return the file's attributes when the lock was acquired, or null if none was acquired
+   * @throws ErrorCodeException EAGAIN if another owner's lock conflicts; EIO if this owner's locks
+   *     are lost
+   */
+  synchronized @Nullable Attributes set(long handle, FileLock change) throws IOException {
+    LockOwner owner = LockOwner.of(change);
+    // Record the handle first: the owner's previous handle may be released only now, and must not
+    // release this lock with it. The kernel reuses the id of a closed file for the next one opened.
+    handles.put(owner, handle);
+    try {
+      releaseDepartedOwners();
+      return change(owner, change);
+    } finally {
+      if (anyLockOf(owner) == null) {
+        handles.remove(owner);
+      } else {
+        handles.put(owner, handle);
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private @Nullable Attributes change(LockOwner owner, FileLock change) throws IOException {
+    FileLock own = anyLockOf(owner);
+    if (change.getType() == FileLock.Type.NONE && own == null) {
+      return null;
+    }
+    try {
+      if (!conflicts(change).isEmpty()) {
+        throw new ErrorCodeException(ErrorCode.EAGAIN);
+      }
+      return send(change, own);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.EAGAIN && owner.isFlock() && own != null) {
+        send(owner.unlock(), own); // as in flock(2): avoids deadlock between two upgraders
+      }
+      throw e;
+    }
+  }
+
+  private @Nullable FileLock anyLockOf(LockOwner owner) {
+    return held.stream().filter(owner::owns).findFirst().orElse(null);
+  }
+
+  /**
+   * Sends a lock change, after committing written data where needed.
+   *
+   * @param own a lock that the owner holds, or null if it holds none
+   */
+  @GuardedBy("this")
+  @CanIgnoreReturnValue
+  private @Nullable Attributes send(FileLock change, @Nullable FileLock own) throws IOException {
+    if (own != null && !namespace.locks().holds(claimOf(own))) {
+      HeldFileLocks lost = claimOf(own);
+      if (change.getType() == FileLock.Type.NONE) {
+        discardLostLocks(LockOwner.of(change)); // all of its locks, whatever the range
+      }
+      throw lost.lostError();
+    }
+    IOException dropped = null;
+    if (held.stream().anyMatch(other -> isWeakened(other, change))) {
+      dropped = commitOrDrop();
+      if (held.stream()
+          .anyMatch(
+              other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, change))) {
+        files.awaitSeen(); // a lock file protects other files too
+      }
+    } else if (change.getType() == FileLock.Type.EXCLUSIVE && fence() == null) {
+      files.drain(inode); // data written before the lock must not be lost with the lock
+    }
+    Attributes now;
+    try {
+      now = request(change, own);
+    } catch (ErrorCodeException e) {
+      throw e.errorCode() == ErrorCode.BAD_REQUEST ? new ErrorCodeException(ErrorCode.ENOLCK) : e;
+    }
+    if (dropped != null) {
+      throw dropped; // deferred until now: few programs retry an unlock
+    }
+    return change.getType() == FileLock.Type.NONE ? null : now;
+  }
+
+  /** A lock that may have been taken is recorded too, so that its owner's exit releases it. */
+  @GuardedBy("this")
+  private @Nullable Attributes request(FileLock change, @Nullable FileLock own) throws IOException {
+    boolean takes = change.getType() != FileLock.Type.NONE;
+    HeldFileLocks claim = own != null ? claimOf(own) : liveClaim();
+    if (claim != null) {
+      try {
+        Attributes now = namespace.locks().set(claim, change);
+        record(claim, change);
+        return now;
+      } catch (ErrorCodeException e) {
+        if (!claim.isLost()) {
+          if (takes && LockClient.isInDoubt(e)) {
+            record(claim, change);
+          }
+          throw e;
+        }
+        if (own != null) {
+          if (!takes) {
+            discardLostLocks(LockOwner.of(change));
+          }
+          throw e;
+        }
+        // Only other owners have lost their locks.
+      }
+    }
+    LockClient.FirstLockResult first = namespace.locks().first(inode, change);
+    claims.add(first.claim());
+    record(first.claim(), change);
+    ErrorCodeException doubt = first.doubt();
+    if (doubt != null) {
+      throw doubt;
+    }
+    return first.file();
+  }
+
+  @GuardedBy("this")
+  private @Nullable HeldFileLocks liveClaim() throws ErrorCodeException {
+    HeldFileLocks last = claims.isEmpty() ? null : claims.get(claims.size() - 1);
+    return last != null && namespace.locks().holds(last) ? last : null;
+  }
+
+  @GuardedBy("this")
+  private void record(HeldFileLocks claim, FileLock change) {
+    updateHeld(LockList.with(held, change.toBuilder().setSession(claim.first().value()).build()));
+  }
+
+  @GuardedBy("this")
+  private HeldFileLocks claimOf(FileLock lock) {
+    return claims.stream().filter(claim -> isOf(claim, lock)).findFirst().orElseThrow();
+  }
+
+  private static boolean isOf(HeldFileLocks claim, FileLock lock) {
+    return lock.getSession() == claim.first().value();
+  }
+
+  /**
+   * Waits until no data written so far can reach the file later.
+   *
+   * @return the error that caused the data to be dropped, or null if it was committed
+   */
+  private @Nullable IOException commitOrDrop() throws IOException {
+    try {
+      files.drain(inode);
+      return null;
+    } catch (IOException e) {
+      FileIo file = files.find(inode);
+      if (file != null && file.isDirty()) {
+        throw e;
+      }
+      return e;
+    }
+  }
+
+  /**
+   * Whether the change downgrades or releases part of a lock, allowing other owners to read or
+   * write.
+   */
+  private static boolean isWeakened(FileLock other, FileLock change) {
+    return LockOwner.of(change).owns(other)
+        && other.getTypeValue() > change.getTypeValue()
+        && other.getFirst() <= change.getLast()
+        && change.getFirst() <= other.getLast();
+  }
+
+  @GuardedBy("this")
+  private void discardLostLocks(LockOwner owner) throws IOException {
+    if (commitOrDrop() != null) {
+      log.warn("inode {}: discarding data written under a lost lock", inode);
+    }
+    updateHeld(held.stream().filter(lock -> !owner.owns(lock)).toList());
+  }
+
+  @GuardedBy("this")
+  private void updateHeld(List<FileLock> locks) {
+    held = locks;
+    namespace.locks().fence(inode, fence());
+    for (HeldFileLocks claim : List.copyOf(claims)) {
+      if (locks.stream().noneMatch(lock -> isOf(claim, lock))) {
+        claims.remove(claim);
+        namespace.locks().end(claim);
+      }
+    }
+  }
+
+  /** Returns the oldest claim with an exclusive lock, or null if there is none. */
+  @GuardedBy("this")
+  private @Nullable HeldFileLocks fence() {
+    for (FileLock lock : held) {
+      if (lock.getType() == FileLock.Type.EXCLUSIVE) {
+        return claimOf(lock);
+      }
+    }
+    return null;
+  }
+
+  /** Records that a process closed the file, and returns whether it held locks. */
+  boolean closedBy(LockOwner owner) {
+    return markDeparted(owner, any -> true);
+  }
+
+  /**
+   * Records that a handle's last descriptor was closed, and returns whether locks were taken
+   * through it.
+   */
+  boolean released(long handle) {
+    boolean any = false;
+    for (LockOwner owner : List.copyOf(handles.keySet())) {
+      any |= markDeparted(owner, last -> last == handle);
+    }
+    return any;
+  }
+
+  /**
+   * Marks the owner as departed atomically, so that {@link #set} either runs first or sees the
+   * mark.
+   */
+  private boolean markDeparted(LockOwner owner, LongPredicate isClosed) {
+    boolean[] left = {false};
+    handles.computeIfPresent(
+        owner,
+        (same, last) -> {
+          if (!isClosed.test(last)) {
+            return last;
+          }
+          departedOwners.add(owner);
+          left[0] = true;
+          return null;
+        });
+    return left[0];
+  }
+
+  /**
+   * Releases the locks of departed owners. Owners whose release fails are retried by the next call.
+   */
+  synchronized void releaseDepartedOwners() throws IOException {
+    for (LockOwner owner : List.copyOf(departedOwners)) {
+      FileLock own = anyLockOf(owner);
+      if (own != null && !namespace.locks().holds(claimOf(own))) {
+        discardLostLocks(owner);
+      } else if (own != null) {
+        send(owner.unlock(), own);
+      }
+      departedOwners.remove(owner);
+    }
+  }
+}

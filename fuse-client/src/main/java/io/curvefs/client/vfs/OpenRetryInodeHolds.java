@@ -1,0 +1,70 @@
+package io.curvefs.client.vfs;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.github.benmanes.caffeine.cache.RemovalCause;
+import com.github.benmanes.caffeine.cache.Scheduler;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Files and symbolic links that were just looked up for the retry of an open. Each stays available
+ * for a few seconds even if another mount replaces it: a file is held open, and a link's target
+ * never changes. A hold does not make a name valid. Thread-safe.
+ */
+final class OpenRetryInodeHolds {
+  private static final Duration HELD_MAX = Duration.ofSeconds(5);
+  private static final int FILES_MAX = 10_000;
+
+  private final NamespaceClient namespace;
+  private final Cache<InodeId, Held> held =
+      Caffeine.newBuilder()
+          .maximumSize(FILES_MAX)
+          .expireAfterAccess(HELD_MAX)
+          .scheduler(Scheduler.systemScheduler())
+          .executor(Runnable::run)
+          .removalListener(
+              (@Nullable InodeId inode, @Nullable Held last, RemovalCause cause) -> release(last))
+          .build();
+
+  /** Compared by identity, so that each open is closed once. */
+  private static final class Held {
+    final Attributes found;
+
+    Held(Attributes found) {
+      this.found = found;
+    }
+  }
+
+  OpenRetryInodeHolds(NamespaceClient namespace) {
+    this.namespace = namespace;
+  }
+
+  /**
+   * @throws ErrorCodeException ENOENT if the file is gone
+   */
+  void hold(Attributes found) throws ErrorCodeException {
+    if (found.isDirectory() || held(found.id()) != null) {
+      return;
+    }
+    if (found.isRegular()) {
+      namespace.openCached(found.id());
+    }
+    held.put(found.id(), new Held(found));
+  }
+
+  @Nullable Attributes held(InodeId inode) {
+    Held last = held.getIfPresent(inode);
+    return last == null ? null : last.found;
+  }
+
+  private void release(@Nullable Held last) {
+    if (last != null && last.found.isRegular()) {
+      namespace.close(last.found.id());
+    }
+  }
+}

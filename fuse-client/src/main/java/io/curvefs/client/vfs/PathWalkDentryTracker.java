@@ -1,0 +1,214 @@
+package io.curvefs.client.vfs;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks the directory entries that the kernel may have used for a path walk that is still in
+ * progress. The kernel opens a file by inode number, so only this record shows which names it
+ * resolved. Thread-safe; {@link #leadingTo} takes no lock.
+ */
+final class PathWalkDentryTracker {
+  /** How long after a path walk its open request may still arrive. */
+  static final Duration GRACE = Duration.ofSeconds(1);
+
+  /** The {@link Dentry#childVersion} of an entry that the kernel does not cache. */
+  private static final long UNCACHED = -1;
+
+  private final long timeoutNanos;
+  private final int sizeMax;
+  private final LongSupplier nanoTime;
+
+  /** The newest entry of each inode; older ones follow through {@link Dentry#next}. */
+  private final Map<InodeId, Dentry> byChild = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
+  private final Map<DentryKey, Dentry> byName = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Deque<Dentry> byAge = new ArrayDeque<>();
+
+  /**
+   * A name in a directory. Implements equals and hashCode explicitly, because a record's generated
+   * methods are slow until warmed up.
+   */
+  record DentryKey(InodeId parent, ByteString name) {
+    @Override
+    public int hashCode() {
+      return 31 * parent.hashCode() + name.hashCode();
+    }
+
+    @Override
+    public boolean equals(@Nullable Object other) {
+      return other instanceof DentryKey that
+          && that.parent.equals(parent)
+          && that.name.equals(name);
+    }
+  }
+
+  /** One cached entry, compared by identity. */
+  static final class Dentry {
+    final DentryKey name;
+    final InodeId child;
+
+    /** A version of the child at which it had this name; 0 if none is known. */
+    final long childVersion;
+
+    /** When the kernel stops using the entry, on the monotonic clock. */
+    private volatile long expires;
+
+    private volatile @Nullable Dentry next;
+
+    /** Threads that got ESTALE for this entry after the kernel had dropped it. */
+    private volatile Set<Integer> retrying = Set.of();
+
+    private Dentry(DentryKey name, InodeId child, long childVersion, long expires) {
+      this.name = name;
+      this.child = child;
+      this.childVersion = childVersion;
+      this.expires = expires;
+    }
+
+    boolean isRetriedBy(int thread) {
+      return retrying.contains(thread);
+    }
+
+    synchronized void retriedBy(int thread) {
+      Set<Integer> more = new HashSet<>(retrying);
+      more.add(thread);
+      retrying = more;
+    }
+  }
+
+  /**
+   * Creates an empty tracker.
+   *
+   * @param timeout how long the kernel caches an entry
+   * @param sizeMax beyond this many entries the oldest are no longer tracked
+   */
+  PathWalkDentryTracker(Duration timeout, int sizeMax, LongSupplier nanoTime) {
+    this.timeoutNanos = timeout.toNanos();
+    this.sizeMax = sizeMax;
+    this.nanoTime = nanoTime;
+  }
+
+  /** Records an entry before it is sent to the kernel. */
+  void add(DentryKey name, InodeId child, long childVersion) {
+    add(name, child, childVersion, timeoutNanos);
+  }
+
+  /**
+   * Records an entry that the kernel uses for one path walk only. It needs no validation, but it
+   * connects its inode to the cached entries above it.
+   */
+  void addUncached(DentryKey name, InodeId child) {
+    add(name, child, UNCACHED, 0);
+  }
+
+  private synchronized void add(
+      DentryKey name, InodeId child, long childVersion, long cachedNanos) {
+    long now = nanoTime.getAsLong();
+    while (!byAge.isEmpty() && (byAge.size() >= sizeMax || nanosLeft(byAge.getFirst(), now) <= 0)) {
+      unlink(byAge.removeFirst());
+    }
+    Dentry dentry = new Dentry(name, child, childVersion, now + cachedNanos);
+    dentry.next = byChild.get(child);
+    byChild.put(child, dentry);
+    byAge.add(dentry);
+    Dentry previous = byName.put(name, dentry);
+    if (previous != null && previous.child.equals(child)) {
+      unlink(previous);
+    } else if (previous != null) {
+      dropped(previous);
+    }
+  }
+
+  /**
+   * This mount has removed or renamed the entry, so the kernel has updated its cache itself.
+   *
+   * @return the inode that the name led to, or null if it was not tracked
+   */
+  synchronized @Nullable InodeId remove(DentryKey name) {
+    Dentry dentry = byName.get(name);
+    if (dentry == null) {
+      return null;
+    }
+    unlink(dentry);
+    return dentry.child;
+  }
+
+  @GuardedBy("this")
+  private void unlink(Dentry dentry) {
+    byName.remove(dentry.name, dentry);
+    Dentry before = byChild.get(dentry.child);
+    Dentry after = dentry.next;
+    if (before == dentry) {
+      byChild.compute(dentry.child, (child, first) -> after);
+      return;
+    }
+    while (before != null && before.next != dentry) {
+      before = before.next;
+    }
+    if (before != null) {
+      before.next = after;
+    }
+  }
+
+  /** Whether the kernel may still start path walks through the entry. */
+  boolean isCached(Dentry dentry) {
+    return dentry.expires - nanoTime.getAsLong() > 0;
+  }
+
+  /** The kernel has dropped the entry before its timeout. */
+  synchronized void dropped(Dentry dentry) {
+    if (isCached(dentry)) {
+      dentry.expires = nanoTime.getAsLong();
+    }
+  }
+
+  /** How long {@link #leadingTo} still returns the entry. */
+  long nanosLeft(Dentry dentry) {
+    return nanosLeft(dentry, nanoTime.getAsLong());
+  }
+
+  private static long nanosLeft(Dentry dentry, long now) {
+    return dentry.expires + GRACE.toNanos() - now;
+  }
+
+  /** The cached entries of an inode, of their directories, and so on up to the root. */
+  List<Dentry> leadingTo(InodeId inode) {
+    long now = nanoTime.getAsLong();
+    List<Dentry> found = new ArrayList<>();
+    Set<InodeId> visited = new HashSet<>(); // stale entries can form a cycle
+    collect(inode, now, found);
+    for (int i = 0; i < found.size(); i++) {
+      InodeId parent = found.get(i).name.parent;
+      if (visited.add(parent)) {
+        collect(parent, now, found);
+      }
+    }
+    found.removeIf(dentry -> dentry.childVersion == UNCACHED);
+    return found;
+  }
+
+  private void collect(InodeId inode, long now, List<Dentry> found) {
+    for (Dentry dentry = byChild.get(inode); dentry != null; dentry = dentry.next) {
+      if (nanosLeft(dentry, now) > 0) {
+        found.add(dentry);
+      }
+    }
+  }
+}

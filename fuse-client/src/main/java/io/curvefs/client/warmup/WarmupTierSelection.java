@@ -1,0 +1,20 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.cache.PersistentCacheTier;
+import java.util.List;
+
+/** The cache tiers that a warmup job fills, checks or evicts from. */
+public enum WarmupTierSelection {
+  DISK,
+  MEMCACHED,
+  /** Disk first: memcached is then filled from there. */
+  BOTH;
+
+  public List<PersistentCacheTier> tiers() {
+    return switch (this) {
+      case DISK -> List.of(PersistentCacheTier.DISK);
+      case MEMCACHED -> List.of(PersistentCacheTier.MEMCACHED);
+      case BOTH -> List.of(PersistentCacheTier.DISK, PersistentCacheTier.MEMCACHED);
+    };
+  }
+}

@@ -1,0 +1,88 @@
+package io.curvefs.client.fuse.jnr;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.runtime.libc.NativeMemory;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class InFlightFuseRequestsTest {
+  private static final int GETATTR = 3;
+  private static final int WRITE = 16;
+  private static final int RELEASE = 18;
+  private static final int KILLED = 100;
+  private static final int ALIVE = 101;
+
+  private final List<Long> interrupted = new CopyOnWriteArrayList<>();
+  private final List<Long> served = new CopyOnWriteArrayList<>();
+  private final InFlightFuseRequests requests =
+      new InFlightFuseRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime);
+
+  private static long header(int opcode, long unique, long node, int thread) {
+    long header = NativeMemory.allocate(128);
+    NativeMemory.putInt(header + 4, opcode);
+    NativeMemory.putLong(header + 8, unique);
+    NativeMemory.putLong(header + 16, node);
+    NativeMemory.putInt(header + 32, thread);
+    return header;
+  }
+
+  private InFlightFuseRequests.InFlightRequest waiting(long unique, long node, int thread)
+      throws InterruptedException {
+    List<InFlightFuseRequests.InFlightRequest> deferred = new ArrayList<>();
+    requests.serve(header(WRITE, unique, node, thread), () -> deferred.add(requests.defer()));
+    return deferred.get(0);
+  }
+
+  private Thread serve(int opcode, long unique, long node) {
+    Thread thread =
+        new Thread(
+            new FutureTask<>(
+                () -> {
+                  requests.serve(header(opcode, unique, node, ALIVE), () -> served.add(unique));
+                  return true;
+                }));
+    thread.start();
+    while (thread.isAlive() && thread.getState() != Thread.State.WAITING) {
+      Thread.onSpinWait();
+    }
+    return thread;
+  }
+
+  @Test
+  void only_a_killed_caller_is_interrupted_and_only_once() throws InterruptedException {
+    waiting(1, 5, KILLED);
+    waiting(2, 6, ALIVE);
+    waiting(3, 7, KILLED).end();
+    for (int i = 0; i < 4; i++) {
+      requests.check();
+    }
+    assertThat(interrupted).containsExactly(1L);
+    waiting(4, 8, KILLED);
+    assertThat(interrupted).as("its next request, without another check").containsExactly(1L, 4L);
+  }
+
+  @Test
+  void an_abandoned_write_is_not_overtaken_by_a_later_write_or_the_release()
+      throws InterruptedException {
+    InFlightFuseRequests.InFlightRequest abandoned = waiting(1, 5, KILLED);
+    requests.check();
+    requests.check();
+
+    Thread write = serve(WRITE, 2, 5);
+    Thread release = serve(RELEASE, 3, 5);
+    serve(GETATTR, 4, 5).join();
+    serve(WRITE, 5, 6).join();
+    assertThat(served).containsExactly(4L, 5L);
+
+    abandoned.end();
+    write.join();
+    release.join();
+    assertThat(served).containsExactlyInAnyOrder(2L, 3L, 4L, 5L);
+  }
+}

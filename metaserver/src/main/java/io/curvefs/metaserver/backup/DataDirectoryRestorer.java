@@ -1,0 +1,230 @@
+package io.curvefs.metaserver.backup;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.raft.InitialSnapshotWriter;
+import io.curvefs.metaserver.store.MetaserverLocalFiles;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.BackupRows;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.HostPort;
+import java.io.IOException;
+import java.io.Reader;
+import java.io.Writer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Function;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Builds a metaserver's data directory from a backup. {@link #write} stores the rows of each group
+ * in {@code restored/N}. State that depends on the cluster's membership is created by {@link
+ * #adopt} at the server's first start, when the membership is known.
+ */
+public final class DataDirectoryRestorer {
+  private static final String RESTORED = "restored";
+
+  /** Directory name while the restore is incomplete. */
+  private static final String PARTIAL = "restored.part";
+
+  /** Directory name once the restored data is no longer needed. */
+  private static final String ADOPTED = "restored.done";
+
+  private static final String PROPERTIES = "restored.properties";
+  private static final String FORMAT = "format";
+  private static final String FORMAT_VERSION = "1";
+  private static final String CLUSTER = "cluster.uuid";
+  private static final String TERM = "term";
+
+  /** Present in a new ext4 file system. */
+  private static final String LOST_AND_FOUND = "lost+found";
+
+  private static final long MEMORY_BYTES = 64L << 20;
+  private static final int GROUPS_MAX = 100_000;
+
+  private DataDirectoryRestorer() {}
+
+  /**
+   * Creates a data directory from a backup. On failure the directory is left unchanged.
+   *
+   * @param progress receives the number of backup bytes read so far
+   * @throws IOException with a one-line message that names the problem and the fix
+   */
+  public static void write(BackupReader backup, Path root, LongConsumer progress)
+      throws IOException {
+    requireEmpty(root);
+    Files.createDirectories(
+        root, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    Path partial = root.resolve(PARTIAL);
+    boolean done = false;
+    try {
+      Files.createDirectory(partial);
+      writeRows(backup, partial, progress);
+      Properties properties = new Properties();
+      properties.setProperty(FORMAT, FORMAT_VERSION);
+      properties.setProperty(CLUSTER, backup.header().getClusterUuid());
+      properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
+      try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
+        properties.store(writer, "What a metaserver begins from at its next start");
+      }
+      MetaserverLocalFiles.force(partial.resolve(PROPERTIES));
+      MetaserverLocalFiles.publish(partial, root.resolve(RESTORED));
+      done = true;
+    } finally {
+      if (!done) {
+        MetaserverLocalFiles.deleteTree(partial);
+      }
+    }
+  }
+
+  private static void requireEmpty(Path root) throws IOException {
+    if (MetaserverLocalFiles.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
+      throw new IOException(
+          root
+              + " is not empty: restore into a new directory, and keep the old one until the"
+              + " restore is verified");
+    }
+  }
+
+  private static void writeRows(BackupReader backup, Path directory, LongConsumer progress)
+      throws IOException {
+    TreeMap<Integer, ReplicaRowStore> stores = new TreeMap<>();
+    try (SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES)) {
+      try {
+        for (int group : backup.header().getGroupsList()) {
+          Path store = directory.resolve(Integer.toString(group));
+          stores.put(group, ReplicaRowStore.open(store, resources, damage -> {}));
+        }
+        for (BackupRows rows = backup.next(); rows != null; rows = backup.next()) {
+          put(Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"), rows);
+          progress.accept(backup.position());
+        }
+        stores.values().forEach(ReplicaRowStore::flush);
+      } finally {
+        stores.values().forEach(ReplicaRowStore::close);
+      }
+    }
+  }
+
+  private static void put(ReplicaRowStore store, BackupRows rows) {
+    WriteSet changes = new WriteSet(store);
+    for (BackupRow row : rows.getRowsList()) {
+      Row restored =
+          RestoreRowTransformer.transform(
+              new Row(row.getKey().toByteArray(), row.getValue().toByteArray()));
+      if (restored != null) {
+        changes.put(restored.key(), restored.value());
+      }
+    }
+    store.write(changes);
+  }
+
+  /**
+   * Creates the groups' initial snapshots, if the directory was restored and the server has not run
+   * since. If interrupted, starts over at the next start.
+   *
+   * @param groups maps each group to its directory
+   * @param servers the Raft addresses of all metaservers, by id
+   * @return the cluster's UUID, or null if the directory was not restored
+   */
+  public static @Nullable String adopt(
+      Path root, Function<RaftGroupId, Path> groups, SortedMap<Integer, HostPort> servers)
+      throws IOException {
+    MetaserverLocalFiles.deleteTree(root.resolve(ADOPTED));
+    if (Files.exists(root.resolve(PARTIAL))) {
+      throw new IOException(
+          "'curvefs restore' into "
+              + root
+              + " did not finish: empty the directory and restore again");
+    }
+    Path restored = root.resolve(RESTORED);
+    if (!Files.exists(restored)) {
+      return null;
+    }
+    Properties properties = new Properties();
+    try (Reader reader = Files.newBufferedReader(restored.resolve(PROPERTIES))) {
+      properties.load(reader);
+    }
+    if (!FORMAT_VERSION.equals(properties.getProperty(FORMAT))) {
+      throw new IOException(restored + " was written by a newer curvefs: start that version");
+    }
+    long term = Long.parseLong(properties.getProperty(TERM));
+    List<HostPort> members = List.copyOf(servers.values());
+    try (SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES)) {
+      for (Path rows :
+          MetaserverLocalFiles.list(restored).stream().filter(Files::isDirectory).toList()) {
+        RaftGroupId group = new RaftGroupId(Integer.parseInt(rows.getFileName().toString()));
+        try (ReplicaRowStore store = ReplicaRowStore.open(rows, resources, damage -> {})) {
+          setMembers(store, servers);
+          InitialSnapshotWriter.write(groups.apply(group), store, term, members);
+        }
+      }
+    }
+    return properties.getProperty(CLUSTER);
+  }
+
+  /** Returns the key of the restored cluster, or empty if it had authentication disabled. */
+  public static Optional<KeyMaterial> key(Path root) throws IOException {
+    Path rows = root.resolve(RESTORED).resolve(RaftGroupId.COORDINATOR.toString());
+    try (SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES);
+        ReplicaRowStore store = ReplicaRowStore.open(rows, resources, damage -> {})) {
+      return Optional.ofNullable(store.get(RowKeys.clusterKey(), KeyMaterial.parser()));
+    }
+  }
+
+  /** Removes the restored data once the groups have taken it over. */
+  public static void finishAdoption(Path root) throws IOException {
+    Path restored = root.resolve(RESTORED);
+    if (Files.exists(restored)) {
+      Files.move(restored, root.resolve(ADOPTED), StandardCopyOption.ATOMIC_MOVE);
+      MetaserverLocalFiles.force(root);
+      MetaserverLocalFiles.deleteTree(root.resolve(ADOPTED));
+    }
+  }
+
+  /** Whether the next start in this directory uses a restored backup. */
+  public static boolean isRestored(Path root) {
+    return Files.exists(root.resolve(RESTORED));
+  }
+
+  /**
+   * Gives every group a replica on each server; only the coordinator has rows that describe groups.
+   * The servers are registered immediately, so that groups can use this version's features without
+   * waiting for the last server to start. Those features prevent version numbers and session ids
+   * from being reused.
+   */
+  private static void setMembers(ReplicaRowStore store, SortedMap<Integer, HostPort> servers) {
+    WriteSet changes = new WriteSet(store);
+    for (Row row : store.scan(RowKeys.groups(), null, GROUPS_MAX)) {
+      GroupInfo group = RowView.parse(row.value(), GroupInfo.parser());
+      changes.put(row.key(), group.toBuilder().clearServers().addAllServers(servers.keySet()));
+      servers.forEach(
+          (id, raft) ->
+              changes.put(
+                  RowKeys.server(id),
+                  ServerInfo.newBuilder()
+                      .setId(id)
+                      .setHost(raft.host())
+                      .setPort(raft.port() - 1)
+                      .setFeatures(ServerFeatures.CURRENT)));
+    }
+    store.write(changes);
+  }
+}

@@ -1,0 +1,97 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.GrantChecks;
+import org.jspecify.annotations.Nullable;
+
+/** Decides which coordinator requests a non-admin token may make. Has no side effects. */
+final class CoordinatorAccessPolicy {
+  private CoordinatorAccessPolicy() {}
+
+  /**
+   * Checks that the caller's token permits a request.
+   *
+   * @throws ErrorCodeException with a message that states the token's scope
+   */
+  static void require(CoordinateRequest request, CoordinatorTables tables)
+      throws ErrorCodeException {
+    Grant grant = request.getAsker().getGrant();
+    if (!GrantChecks.isAdmin(grant) && !allows(grant, request, tables)) {
+      throw GrantChecks.permissionDenied(grant);
+    }
+    if (grant.getReadOnly()
+        && request.hasOpenSession()
+        && !request.getOpenSession().getSession().getReadOnly()) {
+      throw new ErrorCodeException(
+          ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only: mount with '-o ro'");
+    }
+  }
+
+  private static boolean allows(Grant grant, CoordinateRequest request, CoordinatorTables tables) {
+    return switch (request.getKindCase()) {
+      case GET_ROUTING -> covers(grant, request.getGetRouting().getFileSystem(), tables);
+      case LIST_FS -> covers(grant, request.getListFs().getName(), tables);
+      case LIST_CLIENTS -> covers(grant, request.getListClients().getName(), tables);
+      case OPEN_SESSION -> covers(grant, request.getOpenSession().getFileSystem(), tables);
+      case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
+      case CLOSE_SESSION -> mayUse(grant, tables.session(request.getCloseSession().getSession()));
+      case LIST_BLOCK_GROUPS ->
+          GrantChecks.covers(grant, request.getListBlockGroups().getFileSystem());
+      case LIST_CACHE_CLUSTERS, LIST_TOKENS -> grant.getFileSystem() == 0;
+      case BALANCE ->
+          grant.getFileSystem() == 0 && request.getBalance().getKind() == BalanceRequest.Kind.SHOW;
+      case CREATE_FS,
+          DELETE_FS,
+          SERVER_BEAT,
+          PUT_CACHE_CLUSTER,
+          REMOVE_CACHE_CLUSTER,
+          BIND_CACHE_CLUSTER,
+          ASSIGN_BLOCK_GROUPS,
+          RELEASE_BLOCK_GROUPS,
+          PUT_VOLUMES,
+          SET_TRASH,
+          SET_BUCKET_KEYS,
+          SET_BUCKET,
+          JOIN_SERVER,
+          REMOVE_SERVER,
+          MOVE_REPLICA,
+          EMPTY_SERVER,
+          BALANCE_LIMITS,
+          CREATE_TOKEN,
+          REVOKE_TOKEN,
+          KIND_NOT_SET ->
+          false;
+    };
+  }
+
+  /**
+   * Whether the token covers the named file system. A later file system with the same name is not
+   * covered.
+   *
+   * @param name the name; empty for no file system, or for all that the token covers
+   */
+  private static boolean covers(Grant grant, String name, CoordinatorTables tables) {
+    if (grant.getFileSystem() == 0 || name.isEmpty()) {
+      return true;
+    }
+    FileSystem named = tables.fileSystem(name);
+    return name.equals(grant.getFileSystemName())
+        && (named == null || named.getId() == grant.getFileSystem());
+  }
+
+  /**
+   * Whether the token may use a session.
+   *
+   * @param session the session, or null if it has ended, which the request itself then reports
+   */
+  private static boolean mayUse(Grant grant, @Nullable Session session) {
+    return session == null
+        || GrantChecks.mayUse(grant, session.getFileSystem(), session.getReadOnly());
+  }
+}

@@ -1,0 +1,400 @@
+package io.curvefs.metaserver.group;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.raft.LeadershipListener;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.state.ChangedInodes;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.PrepareTransaction;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.WallClock;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** A data group as seen by this server. Thread-safe. */
+public final class MetadataRaftGroup {
+  /**
+   * Maximum wait for lease recalls in a transaction: its locks block other requests, and a lease
+   * holder may not respond.
+   */
+  private static final int RECALL_TIMEOUT_MILLIS = 300;
+
+  private static final Outcome CONFLICT =
+      Outcome.newBuilder().setKind(Outcome.Kind.CONFLICT).build();
+
+  private final RaftGroupReplica<Outcome> raft;
+  private final ForegroundLoad foreground;
+  private final LongAdder requests = new LongAdder();
+  private volatile @Nullable LeaderState leadership;
+
+  /**
+   * Wraps a Raft group.
+   *
+   * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
+   * @param foreground shared by all groups of this server
+   */
+  public MetadataRaftGroup(
+      RaftGroupReplica<Outcome> raft,
+      Predicate<SessionId> mayHaveLeases,
+      ForegroundLoad foreground) {
+    this.foreground = foreground;
+    this.raft = raft;
+    raft.listen(
+        new LeadershipListener() {
+          @Override
+          public void started(long term) {
+            leadership = new LeaderState(raft.id(), term, raft.rows(), mayHaveLeases);
+          }
+
+          @Override
+          public void stopped() {
+            LeaderState ended = leadership;
+            leadership = null;
+            if (ended != null) {
+              // the free-space map is large, and background tasks keep references to old terms
+              ended.space().end();
+              ForkJoinPool.commonPool().execute(ended.leases()::close); // completes all waiters
+            }
+          }
+        });
+  }
+
+  /** Counts a request that this server serves as the leader. */
+  public void countRequest() {
+    requests.increment();
+  }
+
+  /** Returns the number of requests counted. */
+  public long requests() {
+    return requests.sum();
+  }
+
+  public ForegroundLoad foreground() {
+    return foreground;
+  }
+
+  public RaftGroupId id() {
+    return raft.id();
+  }
+
+  public RaftGroupReplica<Outcome> raft() {
+    return raft;
+  }
+
+  public RowView rows() {
+    return raft.rows();
+  }
+
+  /** Returns the leader state, or null if this server is not the leader. */
+  public @Nullable LeaderState leadership() {
+    return leadership;
+  }
+
+  /**
+   * Like {@link RaftGroupReplica#readBarrier}, but fails unless this server has led continuously
+   * since {@code since}. On success, the leader's in-memory state is as current as the rows.
+   */
+  public CompletableFuture<@Nullable Void> barrier(LeaderState since) {
+    return raft.readBarrier()
+        .thenCompose(
+            passed ->
+                leadership == since
+                    ? CompletableFuture.completedFuture(null)
+                    : CompletableFuture.failedFuture(new NotLeaderException(null)));
+  }
+
+  /**
+   * Proposes a transaction's effects on this group together with its commit decision. Returns
+   * CONFLICT if leases cannot be recalled quickly, or if an effect requires a closed file that has
+   * been opened since planning. Fails with a {@link ErrorCodeException} if the entry was not
+   * appended to the log.
+   */
+  public CompletableFuture<Outcome> decide(
+      LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+    InodeLeaseTable.InodeChange change =
+        beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
+    return proposeWithRecallTimeout(
+            change,
+            () ->
+                leadership == leader
+                    ? proposeUnleased(leader, time, mutation)
+                    : RpcErrors.failed(
+                        new ErrorCodeException(ErrorCode.BUSY, "the group's leader has changed")))
+        .whenComplete(
+            (outcome, failure) ->
+                change.endTransaction(
+                    outcome != null && outcome.getKind() == Outcome.Kind.APPLIED));
+  }
+
+  /**
+   * Proposes part of a transaction once the leases on its inodes are recalled. If that takes too
+   * long, returns CONFLICT so that the transaction releases its locks and retries; the recalls
+   * continue meanwhile.
+   */
+  private static CompletableFuture<Outcome> proposeWithRecallTimeout(
+      InodeLeaseTable.InodeChange change, Supplier<CompletableFuture<Outcome>> propose) {
+    return change
+        .recalled()
+        .thenApply(free -> true)
+        .completeOnTimeout(false, RECALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
+        .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
+  }
+
+  /**
+   * The outcome of a change, and the lease information about its inodes to return to the session.
+   */
+  public record ChangeResult(Outcome outcome, InodeLeaseTable.ChangeLeaseInfo leaseInfo) {}
+
+  /**
+   * Proposes effects that are all local to this group, for a session that receives the outcome
+   * directly. Returns CONFLICT if an effect requires a closed file that has been opened since
+   * planning.
+   *
+   * @param lease the session's lease, or 0 if it has none
+   * @param deadline the latest time to propose the change; after it, the session may have received
+   *     a different result
+   */
+  public CompletableFuture<ChangeResult> propose(
+      LeaderState leader,
+      Timestamp time,
+      Mutation.Builder mutation,
+      SessionId session,
+      long lease,
+      Deadline deadline) {
+    return proposeAfterRecall(
+        begin(
+            leader,
+            mutation.getFileSystem(),
+            ChangedInodes.withNew(mutation.getEffectsList()),
+            session),
+        lease,
+        () ->
+            deadline.hasPassed()
+                ? CompletableFuture.completedFuture(CONFLICT)
+                : proposeUnleased(leader, time, mutation));
+  }
+
+  private CompletableFuture<Outcome> proposeUnleased(
+      LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+    List<SessionOpenInodeTracker.FileKey> blockedFiles = new ArrayList<>();
+    for (Effect.Builder effect : mutation.getEffectsBuilderList()) {
+      if (!blockOpensIfMoved(leader, mutation.getFileSystem(), effect, blockedFiles)) {
+        blockedFiles.forEach(leader.opens()::unblockOpens);
+        return CompletableFuture.completedFuture(CONFLICT);
+      }
+      markOpen(leader, mutation.getFileSystem(), effect, blockedFiles);
+    }
+    return unblockOpensAfter(
+        leader,
+        blockedFiles,
+        put(leader, LogEntry.newBuilder().setTime(time).setMutation(mutation).build()));
+  }
+
+  /**
+   * Proposes a change to inodes once all leases on them are recalled. The open-file table is
+   * reliable for these inodes only from then on.
+   */
+  private static CompletableFuture<ChangeResult> proposeAfterRecall(
+      InodeLeaseTable.InodeChange change,
+      long lease,
+      Supplier<CompletableFuture<Outcome>> propose) {
+    return change
+        .recalled()
+        .thenCompose(free -> propose.get())
+        .whenComplete(
+            (outcome, failure) -> {
+              if (failure != null) {
+                change.end();
+              }
+            })
+        .thenApply(
+            outcome ->
+                new ChangeResult(
+                    outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
+  }
+
+  private static InodeLeaseTable.InodeChange beginTransactionPart(
+      LeaderState leader, int fileSystem, List<Effect> effects) {
+    InodeLeaseTable.InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+    if (ChangedInodes.onlyInsert(effects)) {
+      change.markOnlyInserts();
+    }
+    return change;
+  }
+
+  private static InodeLeaseTable.InodeChange begin(
+      LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
+    InodeLeaseTable.InodeChange change = leader.leases().begin(fileSystem, inodes, session);
+    if (!change.recalled().isDone()) {
+      CompletableFuture.delayedExecutor(change.maxWaitNanos(), TimeUnit.NANOSECONDS)
+          .execute(leader.leases()::expire);
+    }
+    return change;
+  }
+
+  /**
+   * Proposes to prepare effects for a transaction. The outcome carries any inserted inode, with the
+   * ID chosen by this call or by an earlier delivery of the same request.
+   */
+  public CompletableFuture<Outcome> propose(
+      LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
+    InodeLeaseTable.InodeChange change =
+        beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList());
+    // register before waiting: the transaction may end meanwhile
+    leader.prepared(prepare.getId(), change);
+    return proposeWithRecallTimeout(
+            change,
+            () ->
+                leader.isPrepared(prepare.getId())
+                    ? proposeUnleased(leader, time, prepare)
+                    : CompletableFuture.completedFuture(CONFLICT))
+        .whenComplete(
+            (outcome, failure) -> {
+              if (outcome == null || outcome.getKind() != Outcome.Kind.APPLIED) {
+                leader.notPrepared(prepare.getId(), change);
+              } else if (!leader.isPrepared(prepare.getId())) {
+                // The transaction's finish entry came earlier in the log, so its rows stay locked
+                // until it is resolved.
+                leader.prepared(
+                    prepare.getId(),
+                    leader
+                        .leases()
+                        .begin(
+                            prepare.getFileSystem(), ChangedInodes.of(prepare.getEffectsList())));
+              }
+            });
+  }
+
+  private CompletableFuture<Outcome> proposeUnleased(
+      LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
+    List<SessionOpenInodeTracker.FileKey> blockedFiles = new ArrayList<>();
+    for (Effect.Builder effect : prepare.getEffectsBuilderList()) {
+      markOpen(leader, prepare.getFileSystem(), effect, blockedFiles);
+      if (effect.hasInsertInode()) {
+        chooseId(leader, prepare.getFileSystem(), effect);
+      }
+    }
+    return unblockOpensAfter(
+        leader,
+        blockedFiles,
+        raft.propose(
+            LogEntry.newBuilder().setTime(time).setPrepare(prepare).build(), leader.term()));
+  }
+
+  /** Proposes an entry that does not depend on the leader's in-memory state. */
+  public CompletableFuture<Outcome> propose(LeaderState leader, LogEntry entry) {
+    Collection<InodeId> changed = ChangedInodes.of(entry);
+    if (!changed.isEmpty()) {
+      int fileSystem =
+          entry.hasFreeCut()
+              ? entry.getFreeCut().getFileSystem()
+              : entry.getMutation().getFileSystem();
+      return proposeAfterRecall(
+              begin(leader, fileSystem, changed, null), 0, () -> put(leader, entry))
+          .thenApply(ChangeResult::outcome);
+    }
+    return entry.hasFinish()
+        ? put(leader, entry)
+            .thenApply(
+                outcome -> {
+                  leader.finished(entry.getFinish().getId(), entry.getFinish().getCommit());
+                  return outcome;
+                })
+        : put(leader, entry);
+  }
+
+  /** Like {@link #propose(LeaderState, LogEntry)}, but stamps the entry with this server's time. */
+  public CompletableFuture<Outcome> proposeNow(LeaderState leader, LogEntry.Builder entry) {
+    return propose(leader, entry.setTime(WallClock.SYSTEM.now()).build());
+  }
+
+  private CompletableFuture<Outcome> put(LeaderState leader, LogEntry entry) {
+    SpaceFaultPoints faults = SpaceFaultPoints.of(entry);
+    if (faults != null) {
+      faults.planned.reached();
+    }
+    CompletableFuture<Outcome> outcome = raft.propose(entry, leader.term());
+    if (faults != null) {
+      outcome = outcome.whenComplete((done, failure) -> faults.applied.reached());
+    }
+    return new FreeSpaceUpdater(leader.space(), rows()).follow(entry, outcome);
+  }
+
+  /** Records in an effect that removes a link whether any session may have the inode open. */
+  private static void markOpen(
+      LeaderState leader,
+      int fileSystem,
+      Effect.Builder effect,
+      List<SessionOpenInodeTracker.FileKey> blockedFiles) {
+    if (!effect.hasChangeLinks() || effect.getChangeLinks().getDelta() >= 0) {
+      return;
+    }
+    ChangeLinks.Builder change = effect.getChangeLinksBuilder();
+    SessionOpenInodeTracker.FileKey file =
+        new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(change.getInode()));
+    boolean isBlocked = leader.opens().tryBlockOpens(file);
+    change.setMayBeOpen(!isBlocked);
+    if (isBlocked) {
+      blockedFiles.add(file);
+    }
+  }
+
+  /**
+   * Blocks new opens of a file whose blocks are being moved.
+   *
+   * @return false if the file may already be open
+   */
+  private static boolean blockOpensIfMoved(
+      LeaderState leader,
+      int fileSystem,
+      Effect.Builder effect,
+      List<SessionOpenInodeTracker.FileKey> blockedFiles) {
+    if (!effect.getCommitBlocks().getMoved()) {
+      return true;
+    }
+    SessionOpenInodeTracker.FileKey file =
+        new SessionOpenInodeTracker.FileKey(
+            fileSystem, new InodeId(effect.getCommitBlocks().getInode()));
+    return leader.opens().tryBlockOpens(file) && blockedFiles.add(file);
+  }
+
+  private static void chooseId(LeaderState leader, int fileSystem, Effect.Builder effect) {
+    Inode.Builder inode = effect.getInsertInodeBuilder().getInodeBuilder();
+    int partition = (int) (inode.getId() >>> InodeId.PARTITION_SHIFT);
+    inode.setId(leader.inodes().allocate(fileSystem, partition).value());
+  }
+
+  private static CompletableFuture<Outcome> unblockOpensAfter(
+      LeaderState leader,
+      List<SessionOpenInodeTracker.FileKey> blockedFiles,
+      CompletableFuture<Outcome> outcome) {
+    if (blockedFiles.isEmpty()) {
+      return outcome;
+    }
+    return outcome.whenComplete(
+        (done, failure) -> blockedFiles.forEach(leader.opens()::unblockOpens));
+  }
+}

@@ -1,0 +1,69 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.JournalCommitWatermarks;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.ChunkLayout;
+
+/**
+ * Commits data uploaded to the object store, making it part of its file. This completes write(2) at
+ * fsync or close. Fails with CHANGED for write-back journal blocks that were already committed or
+ * dropped, so that a commit whose response was lost is not applied twice. A commit retried in
+ * another session also fails with CHANGED if it might undo later changes.
+ */
+final class CommitObjectDataOperation {
+  private CommitObjectDataOperation() {}
+
+  static MutationPlan plan(CommitExtents commit, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(commit.getInode());
+    Inode inode = OperationChecks.inode(context, id);
+    if (commit.hasBorn()) {
+      OperationChecks.requireSameFile(inode, commit.getBorn());
+    }
+    if (inode.getType() != FileType.REGULAR) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    if (context.volumes() != null) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_REQUEST, "files of this file system are on volumes");
+    }
+    if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.EFBIG);
+    }
+    OperationChecks.requireValidJournalBlocks(commit.getStagedList());
+    if (JournalCommitWatermarks.areAlreadyApplied(
+            inode.getJournalMarksList(), commit.getStagedList())
+        || (commit.getRepeated() && !context.isSafeToRetry(inode, commit))) {
+      throw new ErrorCodeException(ErrorCode.CHANGED);
+    }
+    for (ChunkExtents chunk : commit.getChunksList()) {
+      for (Extent extent : chunk.getExtentsList()) {
+        check(extent);
+      }
+    }
+    return MutationPlan.of(id, Effect.newBuilder().setCommitExtents(commit));
+  }
+
+  static void check(Extent extent) throws ErrorCodeException {
+    boolean inChunk =
+        extent.getChunkOffset() >= 0
+            && extent.getLength() > 0
+            && extent.getLength() <= ChunkLayout.CHUNK_BYTES - extent.getChunkOffset();
+    boolean inSlice =
+        extent.getSlice() == 0
+            || (extent.getSliceOffset() >= 0
+                && extent.getLength() <= extent.getSliceLength() - extent.getSliceOffset());
+    if (!inChunk || !inSlice) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_REQUEST, "an extent reaches beyond its chunk or slice");
+    }
+  }
+}

@@ -1,0 +1,120 @@
+package io.curvefs.metaserver.service;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.proto.KeepOpenReply;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.OpenInode;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Receives sessions' reports of their open files on a group's leader, and delivers lease recalls in
+ * the responses. Thread-safe.
+ */
+record OpenFileReportService(PartitionPlacement placement, SessionAdmission admission) {
+  /** Below the clients' 4 s timeout per attempt. */
+  private static final int WAIT_MILLIS_MAX = 3000;
+
+  CompletableFuture<KeepOpenReply> handle(MetadataRaftGroup group, KeepOpenRequest request) {
+    LeaderState leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    SessionId session = new SessionId(request.getTarget().getSession());
+    return admission
+        .admit(group, leadership, session)
+        .thenCompose(
+            admitted -> {
+              SessionOpenInodeTracker opens = leadership.opens();
+              int fileSystem = request.getTarget().getFileSystem();
+              Map<SessionOpenInodeTracker.FileKey, Long> opened = files(fileSystem, request);
+              boolean recorded =
+                  request.getWhole()
+                      ? opens.report(session, opened, request.getUpTo())
+                      : opens.open(session, opened);
+              if (!recorded) {
+                return RpcErrors.failedWith(ErrorCode.BUSY, "a file is shut just now");
+              }
+              for (OpenInode closed : request.getClosedList()) {
+                opens.close(file(fileSystem, closed), session, closed.getNumber());
+              }
+              InodeLeaseTable leases = leadership.leases();
+              if (request.getLeaseTermMin() >= leadership.term()) {
+                leases.reported(session);
+              }
+              // only now that the open files among the recalled inodes are recorded
+              leases.acknowledgeRecall(session, request.getForgotten());
+              boolean known =
+                  opens.isReported(session)
+                      && (request.getWhole() || request.getTerm() == leadership.term());
+              KeepOpenReply.Builder reply =
+                  KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendWhole(!known);
+              return known && request.getWaitMillis() > 0 && placement.haveLeases()
+                  ? lease(group, leadership, session, request.getWaitMillis(), reply)
+                  : CompletableFuture.completedFuture(reply.build());
+            });
+  }
+
+  /**
+   * Renews the lease and long-polls for recalls. A server that is no longer the leader renews
+   * nothing.
+   */
+  private static CompletableFuture<KeepOpenReply> lease(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      SessionId session,
+      int waitMillis,
+      KeepOpenReply.Builder reply) {
+    InodeLeaseTable leases = leadership.leases();
+    InodeLeaseTable.LeaseRenewal renewal = leases.renew(session);
+    reply.setLease(renewal.lease());
+    if (renewal.renewed()) {
+      reply.setLeaseMillis((int) InodeLeaseTable.LEASE.toMillis());
+    }
+    return group
+        .barrier(leadership)
+        .thenCompose(
+            passed ->
+                renewal.isNew() // the session is waiting for its new lease
+                    ? CompletableFuture.completedFuture(null)
+                    : leases
+                        .awaitRecall(session)
+                        .completeOnTimeout(
+                            null, Math.min(waitMillis, WAIT_MILLIS_MAX), TimeUnit.MILLISECONDS))
+        .thenCompose(
+            waited -> {
+              // the new leader is waiting for this session's report
+              if (group.leadership() != leadership) {
+                return CompletableFuture.failedFuture(new NotLeaderException(null));
+              }
+              InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(session);
+              forget.inodes().forEach(inode -> reply.addForget(inode.value()));
+              return CompletableFuture.completedFuture(
+                  reply.setForgetNumber(forget.number()).build());
+            });
+  }
+
+  private static Map<SessionOpenInodeTracker.FileKey, Long> files(
+      int fileSystem, KeepOpenRequest request) {
+    Map<SessionOpenInodeTracker.FileKey, Long> files = new HashMap<>();
+    for (OpenInode opened : request.getOpenedList()) {
+      files.merge(file(fileSystem, opened), opened.getNumber(), Math::max);
+    }
+    return files;
+  }
+
+  private static SessionOpenInodeTracker.FileKey file(int fileSystem, OpenInode inode) {
+    return new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(inode.getInode()));
+  }
+}

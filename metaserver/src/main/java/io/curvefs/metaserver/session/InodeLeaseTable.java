@@ -1,0 +1,637 @@
+package io.curvefs.metaserver.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.Collection;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks, for one leader term, which sessions hold leases to cache inodes and their directory
+ * entries. Invariant: an inode does not change until every holder has invalidated it or the
+ * holder's lease has expired. Leases from earlier leaders count as invalidated once every session
+ * has reported, or after one lease period. Has no external dependency except the clock.
+ * Thread-safe.
+ *
+ * <p>Holders are tracked per range of 256 inode numbers, mostly files that are written and read
+ * together, because a record per file and session would mean billions of records. Each inode also
+ * records whether it is leased at all.
+ */
+public final class InodeLeaseTable {
+  /**
+   * The lease duration, measured from the renewal request. Sessions use a tenth less, measured from
+   * when they sent the request.
+   */
+  public static final Duration LEASE = Duration.ofSeconds(10);
+
+  /** The heap that one range takes. */
+  private static final int RANGE_BYTES = 720;
+
+  /** A group's table may take this part of the heap: almost 6 million inodes for each 512 MiB. */
+  private static final int HEAP_PART = 32;
+
+  /** Covers 4 million inodes. */
+  private static final int RANGES_MIN = 1 << 14;
+
+  /** Inodes in further ranges are not leased. */
+  private final int rangesMax;
+
+  private final LongSupplier nanoTime;
+  private final Consumer<SessionId> onUnresponsive;
+  private final long leaseNanos;
+
+  /** The last lease or recall number. No other leader of the group uses the same numbers. */
+  @GuardedBy("this")
+  private long lastNumber;
+
+  @GuardedBy("this")
+  private final Map<SessionId, LeaseHolder> holders = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Map<Long, LeaseHolder> byLease = new HashMap<>();
+
+  @GuardedBy("this")
+  private final BitSet indexes = new BitSet();
+
+  @GuardedBy("this")
+  private final Map<RangeKey, InodeRangeLeaseHolders> ranges = new LinkedHashMap<>();
+
+  @GuardedBy("this")
+  private boolean isEvicting;
+
+  @GuardedBy("this")
+  private final LeaseConflictTracker changes;
+
+  /** Sessions that may still hold leases from earlier leaders. */
+  @GuardedBy("this")
+  private final Set<SessionId> earlierTermHolders;
+
+  private final CompletableFuture<@Nullable Void> settled = new CompletableFuture<>();
+  private final long settledAt;
+
+  private record RangeKey(int fileSystem, long number) {
+    static RangeKey of(FileKey file) {
+      return new RangeKey(file.fileSystem(), file.inode().value() >>> InodeRangeLeaseHolders.BITS);
+    }
+  }
+
+  private static final class LeaseHolder {
+    final SessionId session;
+    final long lease;
+    final int index;
+    final Deque<LeaseRecall> recalls = new ArrayDeque<>();
+    long until;
+
+    /** Completes when there is a recall for this holder. */
+    CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
+
+    LeaseHolder(SessionId session, long lease, int index) {
+      this.session = session;
+      this.lease = lease;
+      this.index = index;
+    }
+  }
+
+  private static final class LeaseRecall {
+    final long number;
+    final Collection<FileKey> files;
+    final CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
+
+    /** Number of holders that have not acknowledged the recall yet. */
+    int left;
+
+    LeaseRecall(long number, Collection<FileKey> files) {
+      this.number = number;
+      this.files = files;
+    }
+  }
+
+  /**
+   * Creates the table for a term.
+   *
+   * @param term the leader's term
+   * @param earlierTermHolders the sessions that may hold leases from earlier leaders
+   * @param nanoTime the monotonic clock
+   * @param onUnresponsive notified when a session's lease expires during a recall, leaving its
+   *     state unknown; called before the waiting change proceeds, and must not call back into this
+   *     table
+   */
+  public InodeLeaseTable(
+      long term,
+      Collection<SessionId> earlierTermHolders,
+      LongSupplier nanoTime,
+      Consumer<SessionId> onUnresponsive) {
+    this(term, earlierTermHolders, nanoTime, onUnresponsive, Runtime.getRuntime().maxMemory());
+  }
+
+  InodeLeaseTable(
+      long term,
+      Collection<SessionId> earlierTermHolders,
+      LongSupplier nanoTime,
+      Consumer<SessionId> onUnresponsive,
+      long heapBytes) {
+    this.rangesMax =
+        (int) Math.max(RANGES_MIN, Math.min(1 << 20, heapBytes / HEAP_PART / RANGE_BYTES));
+    this.lastNumber = term << 32;
+    this.earlierTermHolders = new HashSet<>(earlierTermHolders);
+    this.nanoTime = nanoTime;
+    this.onUnresponsive = onUnresponsive;
+    this.leaseNanos = LEASE.toNanos();
+    this.settledAt = nanoTime.getAsLong() + leaseNanos;
+    this.changes = new LeaseConflictTracker(nanoTime.getAsLong());
+    if (earlierTermHolders.isEmpty()) {
+      settled.complete(null);
+    }
+  }
+
+  // ---- leases ----
+
+  /**
+   * The result of a lease request.
+   *
+   * @param lease the lease number
+   * @param renewed whether the lease period restarts from the time of the request
+   * @param isNew whether the lease was just granted
+   */
+  public record LeaseRenewal(long lease, boolean renewed, boolean isNew) {}
+
+  /** Grants a session a lease, or renews it unless the session has unacknowledged recalls. */
+  public synchronized LeaseRenewal renew(SessionId session) {
+    LeaseHolder holder = holders.get(session);
+    boolean isNew = holder == null;
+    if (holder == null) {
+      holder = new LeaseHolder(session, ++lastNumber, indexes.nextClearBit(0));
+      indexes.set(holder.index);
+      holders.put(session, holder);
+      byLease.put(holder.lease, holder);
+    }
+    boolean renewed = holder.recalls.isEmpty();
+    if (renewed) {
+      holder.until = nanoTime.getAsLong() + leaseNanos;
+    }
+    return new LeaseRenewal(holder.lease, renewed, isNew);
+  }
+
+  /** Returns a timestamp, which must be taken before reading rows that are to be leased. */
+  public long readTimestamp() {
+    return nanoTime.getAsLong();
+  }
+
+  /**
+   * Leases inodes that are about to be returned to a session.
+   *
+   * @param lease the session's lease number
+   * @param readTimestamp see {@link #readTimestamp}
+   * @return the inodes that were not leased and must not be cached
+   */
+  public List<InodeId> lease(
+      long lease, long readTimestamp, int fileSystem, Collection<InodeId> inodes) {
+    List<InodeId> notLeased = leaseSome(lease, readTimestamp, fileSystem, inodes);
+    if (!notLeased.isEmpty()) {
+      evictOldestRange();
+    }
+    return notLeased;
+  }
+
+  private synchronized List<InodeId> leaseSome(
+      long lease, long readTimestamp, int fileSystem, Collection<InodeId> inodes) {
+    LeaseHolder holder = byLease.get(lease);
+    if (holder == null || holder.until - nanoTime.getAsLong() <= 0) {
+      return List.copyOf(inodes);
+    }
+    List<InodeId> notLeased = new ArrayList<>();
+    for (InodeId inode : inodes) {
+      FileKey file = new FileKey(fileSystem, inode);
+      if (!lease(holder, readTimestamp, file)) {
+        notLeased.add(inode);
+      }
+    }
+    return notLeased;
+  }
+
+  @GuardedBy("this")
+  private boolean lease(LeaseHolder holder, long readTimestamp, FileKey file) {
+    if (holder.index >= InodeRangeLeaseHolders.HOLDERS_MAX
+        || changes.isChangedByOthers(file, holder.session.value(), readTimestamp)) {
+      return false;
+    }
+    RangeKey key = RangeKey.of(file);
+    InodeRangeLeaseHolders range = ranges.get(key);
+    if (range == null) {
+      if (ranges.size() == rangesMax) {
+        return false;
+      }
+      range = new InodeRangeLeaseHolders();
+      ranges.put(key, range);
+    }
+    range.addLease(offsetInRange(file), holder.index);
+    return true;
+  }
+
+  /** Recalls the oldest leased range if the table is full. */
+  private void evictOldestRange() {
+    int fileSystem;
+    List<InodeId> inodes;
+    synchronized (this) {
+      if (ranges.size() < rangesMax || isEvicting) {
+        return;
+      }
+      isEvicting = true;
+      Map.Entry<RangeKey, InodeRangeLeaseHolders> oldest = ranges.entrySet().iterator().next();
+      long first = oldest.getKey().number << InodeRangeLeaseHolders.BITS;
+      fileSystem = oldest.getKey().fileSystem;
+      inodes =
+          oldest
+              .getValue()
+              .leasedOffsets()
+              .mapToObj(offset -> new InodeId(first + offset))
+              .toList();
+    }
+    InodeChange change = begin(fileSystem, inodes);
+    change
+        .recalled()
+        .thenRun(
+            () -> {
+              change.end();
+              synchronized (this) {
+                isEvicting = false;
+              }
+            });
+  }
+
+  private static int offsetInRange(FileKey file) {
+    return InodeRangeLeaseHolders.offsetOf(file.inode().value());
+  }
+
+  // ---- recalls ----
+
+  /**
+   * The inodes that a session must invalidate.
+   *
+   * @param number the recall number to pass to {@link #acknowledgeRecall}
+   */
+  public record PendingRecalls(List<InodeId> inodes, long number) {}
+
+  /** Returns all recalls that the session has not acknowledged. */
+  public synchronized PendingRecalls pendingRecalls(SessionId session) {
+    LeaseHolder holder = holders.get(session);
+    if (holder == null || holder.recalls.isEmpty()) {
+      return new PendingRecalls(List.of(), 0);
+    }
+    List<InodeId> inodes =
+        holder.recalls.stream()
+            .flatMap(recall -> recall.files.stream())
+            .map(FileKey::inode)
+            .distinct()
+            .toList();
+    return new PendingRecalls(inodes, holder.recalls.getLast().number);
+  }
+
+  /**
+   * Returns a future that completes when the session has a recall, when the term ends, or when this
+   * method is called again, because a session has only one waiter. The caller may complete it
+   * earlier.
+   */
+  public CompletableFuture<@Nullable Void> awaitRecall(SessionId session) {
+    CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
+    CompletableFuture<@Nullable Void> before;
+    synchronized (this) {
+      LeaseHolder holder = holders.get(session);
+      if (holder == null || !holder.recalls.isEmpty()) {
+        return CompletableFuture.completedFuture(null);
+      }
+      before = holder.woken;
+      holder.woken = woken;
+    }
+    before.complete(null);
+    return woken;
+  }
+
+  /** Records that the session has acknowledged all recalls up to this number. */
+  public void acknowledgeRecall(SessionId session, long number) {
+    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
+    synchronized (this) {
+      LeaseHolder holder = holders.get(session);
+      while (holder != null
+          && !holder.recalls.isEmpty()
+          && holder.recalls.getFirst().number <= number) {
+        acknowledgeRecall(holder.recalls.removeFirst(), done);
+      }
+    }
+    completeAll(done);
+  }
+
+  @GuardedBy("this")
+  private void acknowledgeRecall(LeaseRecall recall, List<CompletableFuture<@Nullable Void>> done) {
+    if (--recall.left > 0) {
+      return;
+    }
+    for (FileKey file : recall.files) {
+      changes.end(file);
+      RangeKey key = RangeKey.of(file);
+      InodeRangeLeaseHolders range = ranges.get(key);
+      if (range != null) {
+        range.clearLeases(offsetInRange(file));
+        if (range.isEmpty()) {
+          ranges.remove(key);
+        }
+      }
+    }
+    done.add(recall.done);
+  }
+
+  /**
+   * Must be called outside the lock, because the continuations append to the log and send
+   * responses.
+   */
+  private static void completeAll(List<CompletableFuture<@Nullable Void>> done) {
+    done.forEach(waiting -> waiting.complete(null));
+  }
+
+  // ---- changes ----
+
+  /** An in-progress change of inodes. They are not leased to other sessions until it ends. */
+  public final class InodeChange {
+    private final int changer;
+    private volatile boolean onlyInserts;
+    private final long began = nanoTime.getAsLong();
+    private final List<FileKey> files;
+    private final CompletableFuture<@Nullable Void> recalled;
+    private final long maxWaitNanos;
+
+    private InodeChange(
+        int changer,
+        List<FileKey> files,
+        CompletableFuture<@Nullable Void> recalled,
+        long maxWaitNanos) {
+      this.changer = changer;
+      this.files = files;
+      this.recalled = recalled;
+      this.maxWaitNanos = maxWaitNanos;
+    }
+
+    /**
+     * Returns a future that completes when all leases on the inodes are recalled, after which they
+     * may change.
+     */
+    public CompletableFuture<@Nullable Void> recalled() {
+      return recalled;
+    }
+
+    /**
+     * Returns the delay after which {@link InodeLeaseTable#expire} must be called if the recalls
+     * have not completed.
+     */
+    public long maxWaitNanos() {
+      return maxWaitNanos;
+    }
+
+    /** Ends the change, whether or not it was applied. Must be called exactly once. */
+    public void end() {
+      end(0);
+    }
+
+    /** Declares that this part of a transaction makes no cached name stale. */
+    public void markOnlyInserts() {
+      onlyInserts = true;
+    }
+
+    /**
+     * Ends the part of a transaction. After a committed mkdir, its inodes can be leased again at
+     * once, because the session is about to fill the directory. Otherwise they stay unleased for a
+     * while: the retry of an aborted transaction must not wait for recalls, and the retry of an
+     * open that found a stale name must not get a cached name that goes stale again.
+     */
+    public void endTransaction(boolean committed) {
+      if (!committed || !onlyInserts) {
+        end();
+        return;
+      }
+      synchronized (InodeLeaseTable.this) {
+        long now = nanoTime.getAsLong();
+        files.forEach(file -> changes.endWithoutPause(file, now));
+      }
+    }
+
+    /**
+     * Ends the change and leases the inodes to the session that made it, which is about to receive
+     * their new state.
+     *
+     * @param lease the session's lease number
+     */
+    public ChangeLeaseInfo end(long lease) {
+      synchronized (InodeLeaseTable.this) {
+        long now = nanoTime.getAsLong();
+        for (FileKey file : files) {
+          changes.end(file, changer, now);
+        }
+        List<InodeId> inodes = files.stream().map(FileKey::inode).distinct().toList();
+        LeaseHolder holder = byLease.get(lease);
+        if (files.isEmpty()
+            || holder == null
+            || holder.until - now <= 0
+            || holder.session.value() != changer) {
+          return new ChangeLeaseInfo(inodes, 0, List.of());
+        }
+        List<InodeId> notLeased = new ArrayList<>();
+        for (FileKey file : files) {
+          if (!lease(holder, began, file)) {
+            notLeased.add(file.inode());
+          }
+        }
+        return new ChangeLeaseInfo(inodes, lease, notLeased);
+      }
+    }
+  }
+
+  /**
+   * The lease information returned to the session that changed inodes.
+   *
+   * @param lease the lease number, or 0 if none of the inodes is leased
+   * @param notLeased the inodes that are not leased
+   */
+  public record ChangeLeaseInfo(List<InodeId> changed, long lease, List<InodeId> notLeased) {}
+
+  /** Begins to change inodes. */
+  public InodeChange begin(int fileSystem, Collection<InodeId> inodes) {
+    return begin(fileSystem, inodes, null);
+  }
+
+  /**
+   * Begins a change for a session that needs no recall if it is the only holder, because it
+   * invalidates the inodes when it gets the response.
+   *
+   * @param changer the requesting session, or null if no session gets such a response
+   */
+  public InodeChange begin(
+      int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
+    int session = changer == null ? LeaseConflictTracker.SEVERAL : changer.value();
+    List<FileKey> files = inodes.stream().map(inode -> new FileKey(fileSystem, inode)).toList();
+    List<CompletableFuture<@Nullable Void>> woken = new ArrayList<>();
+    InodeChange change;
+    synchronized (this) {
+      Set<FileKey> leased = new HashSet<>();
+      BitSet holderIndexes = new BitSet();
+      LeaseHolder own = changer == null ? null : holders.get(changer);
+      int exceptHolder = own == null ? -1 : own.index;
+      for (FileKey file : files) {
+        changes.begin(file, session);
+        InodeRangeLeaseHolders range = ranges.get(RangeKey.of(file));
+        if (range != null && range.isLeasedByOthers(offsetInRange(file), exceptHolder)) {
+          long first = file.inode().value() - offsetInRange(file);
+          for (int offset : range.recall(offsetInRange(file), exceptHolder, holderIndexes)) {
+            leased.add(new FileKey(fileSystem, new InodeId(first + offset)));
+          }
+        }
+      }
+      change = begin(session, files, leased, holderIndexes, woken);
+    }
+    completeAll(woken);
+    return change;
+  }
+
+  @GuardedBy("this")
+  private InodeChange begin(
+      int session,
+      List<FileKey> files,
+      Set<FileKey> leased,
+      BitSet holderIndexes,
+      List<CompletableFuture<@Nullable Void>> woken) {
+    if (files.isEmpty()) {
+      return new InodeChange(session, files, CompletableFuture.completedFuture(null), 0);
+    }
+    long now = nanoTime.getAsLong();
+    long wait = settled.isDone() ? 0 : settledAt - now;
+    if (leased.isEmpty()) {
+      return new InodeChange(session, files, settled, wait);
+    }
+    LeaseRecall recall = new LeaseRecall(++lastNumber, leased);
+    leased.forEach(file -> changes.begin(file, LeaseConflictTracker.SEVERAL));
+    recall.left = 1; // an extra count, held until the recall is queued for all holders
+    for (LeaseHolder holder : holders.values()) {
+      if (holderIndexes.get(holder.index)) {
+        recall.left++;
+        holder.recalls.add(recall);
+        woken.add(holder.woken);
+        wait = Math.max(wait, holder.until - now);
+      }
+    }
+    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
+    acknowledgeRecall(recall, done);
+    if (!done.isEmpty()) { // all holders are gone
+      return new InodeChange(session, files, settled, wait);
+    }
+    CompletableFuture<@Nullable Void> recalled =
+        settled.isDone() ? recall.done : recall.done.thenCompose(forgotten -> settled);
+    return new InodeChange(session, files, recalled, wait);
+  }
+
+  // ---- expiry and shutdown ----
+
+  /** Records that a session no longer holds leases from earlier leaders. */
+  public void reported(SessionId session) {
+    boolean all;
+    synchronized (this) {
+      all = earlierTermHolders.remove(session) && earlierTermHolders.isEmpty();
+    }
+    if (all) {
+      settled.complete(null);
+    }
+  }
+
+  /** Returns whether the wait for holders of earlier leaders' leases is over. */
+  public boolean isSettled() {
+    return settled.isDone();
+  }
+
+  /** Records that only these sessions may hold leases from earlier leaders. */
+  public void settle(Set<SessionId> holders) {
+    boolean all;
+    synchronized (this) {
+      earlierTermHolders.retainAll(holders);
+      all = earlierTermHolders.isEmpty();
+    }
+    if (all) {
+      settled.complete(null);
+    }
+  }
+
+  /** Releases all leases of an ended session. */
+  public void removeSession(SessionId session) {
+    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
+    synchronized (this) {
+      LeaseHolder holder = holders.get(session);
+      if (holder != null) {
+        end(holder, done);
+      }
+    }
+    completeAll(done);
+    reported(session);
+  }
+
+  /** Ends expired leases that have pending recalls. */
+  public void expire() {
+    long now = nanoTime.getAsLong();
+    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
+    // lock per holder: there may be many, and other threads need the lock
+    for (LeaseHolder holder : holders()) {
+      synchronized (this) {
+        if (!holder.recalls.isEmpty() && holder.until - now <= 0) {
+          onUnresponsive.accept(holder.session);
+          end(holder, done);
+        }
+      }
+    }
+    if (settledAt - now <= 0) {
+      settled.complete(null);
+    }
+    completeAll(done);
+  }
+
+  private synchronized List<LeaseHolder> holders() {
+    return List.copyOf(holders.values());
+  }
+
+  @GuardedBy("this")
+  private void end(LeaseHolder holder, List<CompletableFuture<@Nullable Void>> done) {
+    holders.remove(holder.session);
+    byLease.remove(holder.lease);
+    indexes.clear(holder.index);
+    ranges.values().forEach(range -> range.removeHolder(holder.index));
+    ranges.values().removeIf(InodeRangeLeaseHolders::isEmpty);
+    holder.recalls.forEach(recall -> acknowledgeRecall(recall, done));
+    holder.recalls.clear();
+    done.add(holder.woken);
+  }
+
+  /** Releases all waiters at the end of the term. */
+  public void close() {
+    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
+    synchronized (this) {
+      for (LeaseHolder holder : holders.values()) {
+        holder.recalls.forEach(recall -> done.add(recall.done));
+        done.add(holder.woken);
+      }
+      holders.clear();
+      byLease.clear();
+      ranges.clear();
+    }
+    settled.complete(null);
+    completeAll(done);
+  }
+}

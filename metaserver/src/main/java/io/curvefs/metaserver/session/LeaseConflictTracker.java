@@ -1,0 +1,98 @@
+package io.curvefs.metaserver.session;
+
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import java.time.Duration;
+import java.util.Arrays;
+
+/**
+ * Tracks which inodes are changing or have just changed, and by which session, so that they are not
+ * leased to other sessions. Inodes share hash cells; at worst, a collision denies a lease
+ * unnecessarily. Not thread-safe.
+ */
+final class LeaseConflictTracker {
+  /** A changed inode is not leased for this long, because it is likely to change again. */
+  static final Duration LEASE_COOLDOWN = Duration.ofSeconds(3);
+
+  /** Stands for several sessions. Never a real session ID. */
+  static final int SEVERAL = 0;
+
+  private static final int CELLS = 1 << 16;
+
+  /** Number of changes in progress, per cell. */
+  private final int[] changing = new int[CELLS];
+
+  /** The session that is making all of these changes, or {@link #SEVERAL}. */
+  private final int[] changingBy = new int[CELLS];
+
+  /** The time at which the latest change ended. */
+  private final long[] changed = new long[CELLS];
+
+  /** The session that made the latest change, or {@link #SEVERAL}. */
+  private final int[] changedBy = new int[CELLS];
+
+  /** The time at which the latest change by a different session ended. */
+  private final long[] changedBefore = new long[CELLS];
+
+  /**
+   * Creates an empty table.
+   *
+   * @param now the current time on the monotonic clock, which all times here use
+   */
+  LeaseConflictTracker(long now) {
+    Arrays.fill(changed, now - LEASE_COOLDOWN.toNanos());
+    Arrays.fill(changedBefore, now - LEASE_COOLDOWN.toNanos());
+  }
+
+  private static int cell(FileKey file) {
+    return file.hashCode() & (CELLS - 1);
+  }
+
+  /**
+   * Records the start of a change or a lease recall of an inode.
+   *
+   * @param session the session that makes the change, or {@link #SEVERAL}
+   */
+  void begin(FileKey file, int session) {
+    int cell = cell(file);
+    changingBy[cell] = changing[cell] == 0 || changingBy[cell] == session ? session : SEVERAL;
+    changing[cell]++;
+  }
+
+  /** Records that all holders have acknowledged a recall. */
+  void end(FileKey file) {
+    changing[cell(file)]--;
+  }
+
+  /** The inode has changed, and reads that start from now on may be leased. */
+  void endWithoutPause(FileKey file, long now) {
+    int cell = cell(file);
+    long pauseStart = now - LEASE_COOLDOWN.toNanos();
+    changing[cell]--;
+    changed[cell] += Math.max(0, pauseStart - changed[cell]);
+    changedBefore[cell] += Math.max(0, pauseStart - changedBefore[cell]);
+  }
+
+  /** Records the end of a change, whether or not it was applied. */
+  void end(FileKey file, int session, long now) {
+    int cell = cell(file);
+    changing[cell]--;
+    if (changedBy[cell] != session || session == SEVERAL) {
+      changedBefore[cell] = changed[cell];
+      changedBy[cell] = session;
+    }
+    changed[cell] = now;
+  }
+
+  /**
+   * Returns whether another session is changing the inode, or changed it after or shortly before
+   * the read. The session learns of its own concurrent changes from their responses.
+   */
+  boolean isChangedByOthers(FileKey file, int session, long readTimestamp) {
+    int cell = cell(file);
+    if (changing[cell] > 0 && changingBy[cell] != session) {
+      return true;
+    }
+    long byOthers = changedBy[cell] == session ? changedBefore[cell] : changed[cell];
+    return readTimestamp - byOthers < LEASE_COOLDOWN.toNanos();
+  }
+}

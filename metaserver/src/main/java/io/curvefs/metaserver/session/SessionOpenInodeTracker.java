@@ -1,0 +1,217 @@
+package io.curvefs.metaserver.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Predicate;
+
+/**
+ * Tracks which sessions have which inodes open, for one leader term. Opens from before the term are
+ * known only once every admitted session has reported; until then any inode may be open.
+ * Thread-safe.
+ */
+public final class SessionOpenInodeTracker {
+  /** How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. */
+  public static final Duration RETENTION = Duration.ofMinutes(30);
+
+  /** An inode of one of the group's file systems. */
+  public record FileKey(int fileSystem, InodeId inode) {}
+
+  /** Each open file, with the number of its last open by session. */
+  @GuardedBy("this")
+  private final Map<FileKey, Map<SessionId, Long>> opens = new HashMap<>();
+
+  /**
+   * Files that count as open for a mount that has lost its session, with the time at which they
+   * were retained.
+   */
+  @GuardedBy("this")
+  private final Map<FileKey, Long> retained = new HashMap<>();
+
+  /**
+   * Files that cannot be opened, with the number of in-flight changes that require them to stay
+   * closed.
+   */
+  @GuardedBy("this")
+  private final Map<FileKey, Integer> blockedOpens = new HashMap<>();
+
+  /**
+   * Sessions that may have any file open, because they have not reported in this term or since
+   * {@link #markUnreported}.
+   */
+  @GuardedBy("this")
+  private final Set<SessionId> unreported;
+
+  /**
+   * Creates the table for a term.
+   *
+   * @param admitted the sessions that the group had admitted when the term began
+   */
+  public SessionOpenInodeTracker(Collection<SessionId> admitted) {
+    unreported = new HashSet<>(admitted);
+  }
+
+  /**
+   * Records an open.
+   *
+   * @param number the open's sequence number; a close with a smaller number does not undo it
+   * @return false if opens of the file are currently blocked, in which case the caller retries
+   *     shortly
+   */
+  public synchronized boolean open(FileKey file, SessionId session, long number) {
+    if (blockedOpens.containsKey(file)) {
+      return false;
+    }
+    opens.computeIfAbsent(file, f -> new HashMap<>()).merge(session, number, Math::max);
+    return true;
+  }
+
+  /**
+   * Records several opens of a session.
+   *
+   * @param files the files, each with its open's sequence number
+   * @return false if opens of one of the files are currently blocked; the others are still recorded
+   */
+  public synchronized boolean open(SessionId session, Map<FileKey, Long> files) {
+    boolean all = true;
+    for (Map.Entry<FileKey, Long> file : files.entrySet()) {
+      all &= open(file.getKey(), session, file.getValue());
+    }
+    return all;
+  }
+
+  /** Records the close of an open with this or a smaller sequence number. */
+  public synchronized void close(FileKey file, SessionId session, long number) {
+    Map<SessionId, Long> openers = opens.get(file);
+    if (openers == null) {
+      return;
+    }
+    openers.computeIfPresent(session, (s, last) -> last <= number ? null : last);
+    if (openers.isEmpty()) {
+      opens.remove(file);
+    }
+  }
+
+  /**
+   * Replaces a session's open files with its complete report.
+   *
+   * @param upTo the sequence number of the session's last open at the time of the report; later
+   *     opens are already recorded
+   * @return as {@link #open(SessionId, Map)}
+   */
+  public synchronized boolean report(SessionId session, Map<FileKey, Long> held, long upTo) {
+    unreported.remove(session);
+    closeAll(session, upTo);
+    held.keySet().forEach(retained::remove);
+    return open(session, held);
+  }
+
+  /** Whether the session is known to hold the file open. */
+  public synchronized boolean isOpenBy(FileKey file, SessionId session) {
+    Map<SessionId, Long> openers = opens.get(file);
+    return openers != null && openers.containsKey(session);
+  }
+
+  /** Whether everything that the session holds open is known. */
+  public synchronized boolean isReported(SessionId session) {
+    return !unreported.contains(session);
+  }
+
+  /** Marks a session as possibly having unreported open files until its next report. */
+  public synchronized void markUnreported(SessionId session) {
+    unreported.add(session);
+  }
+
+  /**
+   * Keeps some of a session's files open until another session reports them, or for {@link
+   * #RETENTION}. Call before {@link #removeSession}.
+   *
+   * @param which selects the files; may block, and is called without the monitor
+   */
+  public void retain(SessionId session, Predicate<FileKey> which, long nowNanos) {
+    List<FileKey> files = openBy(session).stream().filter(which).toList();
+    synchronized (this) {
+      files.forEach(file -> retained.put(file, nowNanos));
+    }
+  }
+
+  private synchronized List<FileKey> openBy(SessionId session) {
+    List<FileKey> files = new ArrayList<>();
+    opens.forEach(
+        (file, openers) -> {
+          if (openers.containsKey(session)) {
+            files.add(file);
+          }
+        });
+    return files;
+  }
+
+  /** Closes the files that have been retained for {@link #RETENTION}. */
+  public synchronized void releaseRetained(long nowNanos) {
+    retained.values().removeIf(since -> nowNanos - since >= RETENTION.toNanos());
+  }
+
+  /** Removes all opens of an ended session. */
+  public synchronized void removeSession(SessionId session) {
+    unreported.remove(session);
+    closeAll(session, Long.MAX_VALUE);
+  }
+
+  @GuardedBy("this")
+  private void closeAll(SessionId session, long upTo) {
+    Iterator<Map<SessionId, Long>> all = opens.values().iterator();
+    while (all.hasNext()) {
+      Map<SessionId, Long> openers = all.next();
+      openers.computeIfPresent(session, (s, number) -> number <= upTo ? null : number);
+      if (openers.isEmpty()) {
+        all.remove();
+      }
+    }
+  }
+
+  /**
+   * Blocks opens for a change that requires the file to be closed, such as removing a link that may
+   * be the last or moving its blocks.
+   *
+   * @return true if opens are now blocked until {@link #unblockOpens}; false if the file may
+   *     already be open
+   */
+  public synchronized boolean tryBlockOpens(FileKey file) {
+    if (mayBeOpen(file)) {
+      return false;
+    }
+    blockedOpens.merge(file, 1, Integer::sum);
+    return true;
+  }
+
+  /** Unblocks opens after the change has been applied or has failed. */
+  public synchronized void unblockOpens(FileKey file) {
+    blockedOpens.computeIfPresent(file, (f, changes) -> changes == 1 ? null : changes - 1);
+  }
+
+  public synchronized boolean mayBeOpen(FileKey file) {
+    return !unreported.isEmpty() || isOpen(file);
+  }
+
+  /**
+   * Returns whether a session is known to have the file open. Sessions that have not reported are
+   * ignored.
+   */
+  public synchronized boolean isOpen(FileKey file) {
+    return opens.containsKey(file) || retained.containsKey(file);
+  }
+
+  /** Number of files that some session holds open. */
+  public synchronized int size() {
+    return opens.size();
+  }
+}

@@ -1,0 +1,280 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Garbage;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Promise;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.space.VolumeLayout;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** Applies effects to a file's attributes and data. */
+final class FileEffectApplier {
+  private final WriteSet rows;
+  private final int fileSystem;
+  private final InodeRowUpdater inodes;
+  private final VolumeBlockEffectApplier blocks;
+  private final ChunkTable chunks;
+  private final Timestamp time;
+
+  FileEffectApplier(
+      WriteSet rows,
+      int fileSystem,
+      InodeRowUpdater inodes,
+      VolumeBlockEffectApplier blocks,
+      ChunkTable chunks,
+      Timestamp time) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+    this.inodes = inodes;
+    this.blocks = blocks;
+    this.chunks = chunks;
+    this.time = time;
+  }
+
+  void setAttributes(SetAttributes set) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(set.getInode());
+    if (set.hasBasedOn()) {
+      InodeRowUpdater.requireVersion(inode, set.getBasedOn());
+    }
+    if (set.hasMode()) {
+      inode.setMode(set.getMode());
+    }
+    if (set.hasUid()) {
+      inode.setUid(set.getUid());
+    }
+    if (set.hasGid()) {
+      inode.setGid(set.getGid());
+    }
+    if (set.hasLength()
+        || ((set.hasUid() || set.hasGid()) && inode.getType() != FileType.DIRECTORY)) {
+      InodeRowUpdater.clearCapability(inode);
+    }
+    if (set.hasPoolSet()) {
+      inode.setPoolSet(set.getPoolSet());
+    }
+    long lengthBefore = inode.getLength();
+    if (set.hasLength()) {
+      truncate(inode, set.getLength(), set.getExtentsMax());
+    }
+    if (set.hasAtime()) {
+      inode.setAtime(set.getAtime());
+    }
+    if (set.hasMtime()) {
+      inode.setMtime(set.getMtime());
+    }
+    JournalCommitWatermarks.raise(inode, set.getStagedList());
+    inodes.writeResized(inode, lengthBefore);
+  }
+
+  private void truncate(Inode.Builder inode, long length, int extentsMax)
+      throws StalePlanException {
+    if (inode.getType() != FileType.REGULAR) {
+      throw StalePlanException.conflict("not a regular file");
+    }
+    inode.setMtime(time);
+    // Even if the length is unchanged: the client assumes that the version advanced for its own
+    // change only.
+    inodes.advanceDataVersion(inode);
+    if (length < inode.getLength()) {
+      dropDataAfter(inode, length, extentsMax);
+    }
+    if (length <= inode.getLength() && inode.getExtras().getPromisedCount() > 0) {
+      PreallocatedRanges.set(
+          new NamespaceRows(rows, fileSystem), inode, length, Long.MAX_VALUE, false);
+    }
+    inode.setLength(length);
+  }
+
+  void fallocate(Promise promise) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(promise.getInode());
+    FileSpan span = promise.getSpan();
+    long lengthBefore = inode.getLength();
+    PreallocatedRanges.set(
+        new NamespaceRows(rows, fileSystem),
+        inode,
+        span.getBegin(),
+        span.getEnd(),
+        promise.getKind() != Promise.Kind.TAKE_BACK);
+    if (promise.getKind() == Promise.Kind.LENGTHEN && span.getEnd() > lengthBefore) {
+      inodes.advanceDataVersion(inode.setLength(span.getEnd()));
+    }
+    InodeRowUpdater.clearCapability(inode);
+    inodes.writeResized(inode.setMtime(time), lengthBefore);
+  }
+
+  /** Marks chunks as shared. Changes nothing that a mount may have cached. */
+  void share(ShareChunks share) throws StalePlanException {
+    NamespaceRows namespace = new NamespaceRows(rows, fileSystem);
+    Inode inode = namespace.inode(new InodeId(share.getInode()));
+    if (inode == null) {
+      if (share.getIfExists()) {
+        return;
+      }
+      throw StalePlanException.conflict("no inode " + share.getInode());
+    }
+    for (int index : share.getIndexesList()) {
+      Chunk chunk = namespace.chunk(inode, index);
+      if (chunk != null && !chunk.getShared()) {
+        Chunk.Builder shared = chunk.toBuilder().setShared(true);
+        rows.put(RowKeys.chunk(fileSystem, inode.getId(), index), shared);
+        SharedSliceIndex.add(rows, fileSystem, inode.getId(), shared);
+      }
+    }
+  }
+
+  /** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
+  private void dropDataAfter(Inode.Builder inode, long length, int extentsMax)
+      throws StalePlanException {
+    int index = ChunkLayout.chunkIndex(length);
+    int kept = ChunkLayout.chunkOffset(length);
+    if (kept > 0) {
+      Chunk last = chunks.chunk(inode, index);
+      if (last.getBlocksCount() > 0) { // a file never has both volume blocks and objects
+        int keptBlocks = (kept + VolumeLayout.BLOCK_BYTES - 1) / VolumeLayout.BLOCK_BYTES;
+        blocks.drop(inode, index, keptBlocks, BlockExtentFunctions.CHUNK_BLOCKS);
+      } else {
+        chunks.putExtents(inode, index, last, before(last, kept));
+      }
+      index++;
+    }
+    chunks.truncateChunks(inode, index, ChunkTable.END, extentsMax);
+    chunks.collect(inode.getId());
+  }
+
+  private static List<Extent> before(Chunk chunk, int end) {
+    List<Extent> kept = new ArrayList<>();
+    for (Extent extent : chunk.getExtentsList()) {
+      int length = Math.min(extent.getLength(), end - extent.getChunkOffset());
+      if (length > 0) {
+        kept.add(extent.toBuilder().setLength(length).build());
+      }
+    }
+    return kept;
+  }
+
+  void commit(CommitExtents commit) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(commit.getInode());
+    if (JournalCommitWatermarks.areAlreadyApplied(
+        inode.getJournalMarksList(), commit.getStagedList())) {
+      throw StalePlanException.conflict("committed already, or dropped");
+    }
+    if (commit.getRepeated()
+        && !new NamespaceRows(rows, fileSystem).isSafeToRetry(inode.build(), commit)) {
+      throw StalePlanException.conflict("changed since it was sent first");
+    }
+    JournalCommitWatermarks.raise(inode, commit.getStagedList());
+    for (ChunkExtents added : commit.getChunksList()) {
+      Chunk chunk = chunks.chunk(inode, added.getIndex());
+      List<Extent> before = chunk.getExtentsList();
+      Set<Long> slices = before.stream().map(Extent::getSlice).collect(Collectors.toSet());
+      List<Extent> extents = new ArrayList<>(before);
+      for (Extent extent : added.getExtentsList()) {
+        // An extent that is already present was committed by an earlier request whose response was
+        // lost.
+        boolean isNew =
+            !slices.contains(extent.getSlice()) || !NamespaceRows.containsExtent(before, extent);
+        append(extents, extent, isNew);
+      }
+      if (commit.getShared()) {
+        chunks.putShared(inode, added.getIndex(), chunk, extents);
+      } else {
+        chunks.putExtents(inode, added.getIndex(), chunk, extents);
+      }
+    }
+    chunks.collect(inode.getId());
+    long lengthBefore = inode.getLength();
+    inode.setLength(Math.max(lengthBefore, commit.getLength()));
+    InodeRowUpdater.clearCapability(inode);
+    inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
+    inodes.advanceDataVersion(inode);
+    Timestamp ctime =
+        commit.hasChanged() ? InodeRowUpdater.later(inode.getCtime(), commit.getChanged()) : time;
+    inodes.writeResized(inode, lengthBefore, ctime);
+  }
+
+  private static void append(List<Extent> extents, Extent added, boolean isNew) {
+    if (!extents.isEmpty()) {
+      Extent last = extents.get(extents.size() - 1);
+      if (isContinued(last, added)) {
+        extents.set(
+            extents.size() - 1,
+            last.toBuilder()
+                .setLength(last.getLength() + added.getLength())
+                .setSliceLength(added.getSliceLength())
+                .build());
+        return;
+      }
+    }
+    if (isNew) {
+      extents.add(added);
+    }
+  }
+
+  private static boolean isContinued(Extent last, Extent added) {
+    return last.getSlice() == added.getSlice()
+        && last.getChunkOffset() + last.getLength() == added.getChunkOffset()
+        && (last.getSlice() == 0
+            || last.getSliceOffset() + last.getLength() == added.getSliceOffset());
+  }
+
+  void replace(ReplaceExtents replace) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(replace.getInode());
+    if (replace.hasAnnounced()) {
+      preregisterAsGarbage(replace);
+      return;
+    }
+    Chunk chunk = chunks.chunk(inode, replace.getIndex());
+    int read = replace.getBeforeCount();
+    if (chunk.getExtentsCount() < read
+        || !chunk.getExtentsList().subList(0, read).equals(replace.getBeforeList())) {
+      throw StalePlanException.conflict("the chunk has changed");
+    }
+    List<Extent> extents = new ArrayList<>(replace.getAfterList());
+    extents.addAll(chunk.getExtentsList().subList(read, chunk.getExtentsCount()));
+    if (replace.getReservation() != 0) {
+      claimPreregistered(replace);
+    }
+    chunks.putExtents(inode, replace.getIndex(), chunk, extents);
+    chunks.collect(inode.getId());
+    // Neither the data nor a timestamp changed, so the versions stay the same.
+    rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
+  }
+
+  /**
+   * Registers objects as garbage before they are written, so they do not leak if their writer
+   * fails.
+   */
+  private void preregisterAsGarbage(ReplaceExtents replace) {
+    rows.put(
+        RowKeys.garbage(fileSystem, replace.getInode(), replace.getReservation()),
+        Garbage.newBuilder().addSlices(replace.getAnnounced()));
+  }
+
+  /**
+   * Removes the announced objects from the garbage because they are now in use. Fails if they were
+   * already collected.
+   */
+  private void claimPreregistered(ReplaceExtents replace) throws StalePlanException {
+    byte[] key = RowKeys.garbage(fileSystem, replace.getInode(), replace.getReservation());
+    if (rows.get(key) == null) {
+      throw StalePlanException.conflict("the new slice is gone");
+    }
+    rows.delete(key);
+  }
+}

@@ -1,0 +1,27 @@
+package io.curvefs.metaserver.state;
+
+/**
+ * Computes the versions of an inode's row and of its data. Versions grow by one within an era,
+ * which is the tenure of one leader, and each era starts above all versions of earlier eras. So a
+ * version never denotes two different contents, even after metadata is restored from a backup.
+ */
+public final class InodeVersionCalculator {
+  /** Enough bits for more changes than one file can receive in a second. */
+  private static final int CHANGES_BITS = 20;
+
+  private InodeVersionCalculator() {}
+
+  /**
+   * Returns a value below all versions of an era.
+   *
+   * @param era see {@code Mutation.era}
+   */
+  public static long baseOfEra(int era) {
+    return (long) era << CHANGES_BITS;
+  }
+
+  /** Returns the successor of a version. */
+  public static long next(long version, int era) {
+    return Math.max(version, baseOfEra(era)) + 1;
+  }
+}

@@ -1,0 +1,56 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.StagedBlocks;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Pure functions on a file's per-journal high-water marks, which record the committed blocks of
+ * each mount's write-back journal. They ensure that a block is committed only once, despite lost
+ * responses, mount crashes or later changes to the file.
+ */
+public final class JournalCommitWatermarks {
+  /** Maximum number of journals tracked per file. The one that wrote least recently is evicted. */
+  static final int MAX = 4;
+
+  private JournalCommitWatermarks() {}
+
+  /**
+   * Returns whether a commit is stale: for some journal, its first block was already committed or
+   * dropped.
+   */
+  public static boolean areAlreadyApplied(List<JournalMark> marks, List<StagedBlocks> staged) {
+    return staged.stream()
+        .anyMatch(
+            blocks -> blocks.getFirst() != 0 && blocks.getFirst() <= of(marks, blocks.getWriter()));
+  }
+
+  /** Records that the blocks, and all earlier ones, are committed or dropped. */
+  static void raise(Inode.Builder inode, List<StagedBlocks> staged) {
+    if (staged.isEmpty()) {
+      return;
+    }
+    List<JournalMark> marks = new ArrayList<>(inode.getJournalMarksList());
+    for (StagedBlocks blocks : staged) {
+      long sequence = Math.max(blocks.getLast(), of(marks, blocks.getWriter()));
+      marks.removeIf(mark -> mark.getWriter() == blocks.getWriter());
+      marks.add(
+          JournalMark.newBuilder().setWriter(blocks.getWriter()).setSequence(sequence).build());
+    }
+    inode
+        .clearJournalMarks()
+        .addAllJournalMarks(marks.subList(Math.max(0, marks.size() - MAX), marks.size()));
+  }
+
+  /** Returns the writer's mark, or 0 if it has none. */
+  private static long of(List<JournalMark> marks, long writer) {
+    for (JournalMark mark : marks) {
+      if (mark.getWriter() == writer) {
+        return mark.getSequence();
+      }
+    }
+    return 0;
+  }
+}

@@ -1,0 +1,113 @@
+package io.curvefs.metaserver.store;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.rocksdb.BlockBasedTableConfig;
+import org.rocksdb.BloomFilter;
+import org.rocksdb.Cache;
+import org.rocksdb.CompressionType;
+import org.rocksdb.Env;
+import org.rocksdb.LRUCache;
+import org.rocksdb.NativeLibraryLoader;
+import org.rocksdb.Options;
+import org.rocksdb.RocksDB;
+import org.rocksdb.WriteBufferManager;
+
+/**
+ * Memory shared by all stores of a process. Thread-safe. Close it only after all stores are closed.
+ */
+public final class SharedRocksDbMemory implements AutoCloseable {
+  private static final int BLOCK_BYTES = 16 << 10;
+  private static final int BLOOM_BITS_PER_KEY = 10;
+  private static final int BACKGROUND_JOBS = 2;
+
+  /** Number of RocksDB info log files kept per store. */
+  public static final int LOG_FILES_KEPT = 2;
+
+  public static final long LOG_FILE_BYTES_MAX = 16L << 20;
+
+  static {
+    loadLibrary();
+  }
+
+  private final Cache blockCache;
+  private final WriteBufferManager writeBuffers;
+  private final FlushPolicy flushPolicy;
+  private final RowCache rowCache = new RowCache();
+  private final BloomFilter bloomFilter = new BloomFilter(BLOOM_BITS_PER_KEY);
+
+  /**
+   * Creates the shared caches.
+   *
+   * @param blockCacheBytes the limit for blocks read from disk, across all stores
+   * @param writeBufferBytes the limit for unflushed rows, across all stores
+   */
+  public SharedRocksDbMemory(long blockCacheBytes, long writeBufferBytes) {
+    blockCache = new LRUCache(blockCacheBytes);
+    writeBuffers = new WriteBufferManager(writeBufferBytes, blockCache);
+    flushPolicy = new FlushPolicy(writeBufferBytes / 2); // the rest is for flushes in progress
+  }
+
+  /**
+   * Loads the native library and deletes its file immediately. RocksDB unpacks the library (16 MiB)
+   * for each process and deletes it only on exit, so a killed process would leak the file.
+   */
+  private static void loadLibrary() {
+    try {
+      Path unpacked = Files.createTempDirectory("curvefs-rocksdb-");
+      try {
+        NativeLibraryLoader.getInstance().loadLibrary(unpacked.toString());
+      } finally {
+        MetaserverLocalFiles.deleteTree(unpacked);
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException(
+          "cannot unpack the RocksDB library (16 MiB) into "
+              + System.getProperty("java.io.tmpdir")
+              + ": free up space there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR",
+          e);
+    }
+    RocksDB.loadLibrary(); // finds the library already loaded
+  }
+
+  Options options() {
+    Options options = new Options();
+    options.setCreateIfMissing(true);
+    options.setWriteBufferManager(writeBuffers);
+    options.setEnv(Env.getDefault());
+    options.setMaxBackgroundJobs(BACKGROUND_JOBS);
+    options.setCompressionType(CompressionType.LZ4_COMPRESSION);
+    options.setKeepLogFileNum(LOG_FILES_KEPT);
+    options.setMaxLogFileSize(LOG_FILE_BYTES_MAX);
+    options.setTableFormatConfig(
+        new BlockBasedTableConfig()
+            .setBlockCache(blockCache)
+            .setBlockSize(BLOCK_BYTES)
+            .setFilterPolicy(bloomFilter));
+    return options;
+  }
+
+  FlushPolicy flushPolicy() {
+    return flushPolicy;
+  }
+
+  RowCache rowCache() {
+    return rowCache;
+  }
+
+  /**
+   * Returns the block cache's usage in bytes, including the unflushed rows that are charged to it.
+   */
+  public long blockCacheBytes() {
+    return blockCache.getUsage();
+  }
+
+  @Override
+  public void close() {
+    bloomFilter.close();
+    writeBuffers.close();
+    blockCache.close();
+  }
+}

@@ -1,0 +1,171 @@
+package io.curvefs.metaserver.session;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+
+class InodeLeaseTableTest {
+  private static final int FILE_SYSTEM = 1;
+  private static final SessionId ONE = new SessionId(1);
+  private static final SessionId OTHER = new SessionId(2);
+  private static final InodeId FILE = new InodeId(1000);
+
+  private long now = 1_000_000_000_000L;
+  private final List<SessionId> silent = new ArrayList<>();
+  private final InodeLeaseTable leases = table(List.of());
+
+  private InodeLeaseTable table(List<SessionId> earlier) {
+    return new InodeLeaseTable(5, earlier, () -> now, silent::add, 256 << 20);
+  }
+
+  private static List<InodeId> inodes(long first, long count) {
+    return LongStream.range(first, first + count).mapToObj(InodeId::new).toList();
+  }
+
+  /** Inodes of which the session may not rely on what it is told now. */
+  private List<InodeId> refused(SessionId session, List<InodeId> inodes) {
+    return leases.lease(leases.renew(session).lease(), leases.readTimestamp(), FILE_SYSTEM, inodes);
+  }
+
+  private InodeLeaseTable.InodeChange change(InodeId inode) {
+    return leases.begin(FILE_SYSTEM, List.of(inode));
+  }
+
+  @Test
+  void a_change_waits_until_all_who_rely_on_the_inode_have_forgotten_it() {
+    assertThat(refused(ONE, List.of(FILE))).isEmpty();
+    assertThat(refused(OTHER, List.of(FILE))).isEmpty();
+    InodeLeaseTable.InodeChange change = change(FILE);
+    assertThat(change.recalled()).isNotDone();
+
+    InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
+    assertThat(forget.inodes()).containsExactly(FILE);
+    leases.acknowledgeRecall(ONE, forget.number());
+    assertThat(change.recalled()).isNotDone();
+    leases.acknowledgeRecall(OTHER, leases.pendingRecalls(OTHER).number());
+    assertThat(change.recalled()).isDone();
+    change.end();
+    assertThat(change(FILE).recalled()).as("nobody relies on it any more").isDone();
+  }
+
+  @Test
+  void nobody_is_leased_what_changes_or_has_just_changed() {
+    InodeLeaseTable.InodeChange change = change(FILE);
+    now += LeaseConflictTracker.LEASE_COOLDOWN.multipliedBy(2).toNanos();
+    assertThat(refused(ONE, List.of(FILE))).as("it changes").containsExactly(FILE);
+    long reading = leases.readTimestamp();
+    change.end();
+    now += LeaseConflictTracker.LEASE_COOLDOWN.toNanos() + 1;
+    assertThat(leases.lease(leases.renew(ONE).lease(), reading, FILE_SYSTEM, List.of(FILE)))
+        .as("it was read before")
+        .containsExactly(FILE);
+    assertThat(refused(ONE, List.of(FILE))).isEmpty();
+  }
+
+  @Test
+  void a_lease_that_has_run_out_holds_nobody_up_and_counts_no_more() {
+    refused(ONE, List.of(FILE));
+    long lease = leases.renew(ONE).lease();
+    InodeLeaseTable.InodeChange change = change(FILE);
+    assertThat(change.maxWaitNanos()).isEqualTo(InodeLeaseTable.LEASE.toNanos());
+    assertThat(leases.renew(ONE).renewed()).as("before it has forgotten").isFalse();
+    now += change.maxWaitNanos() - 1;
+    leases.expire();
+    assertThat(change.recalled()).isNotDone();
+    now++;
+    leases.expire();
+    assertThat(change.recalled()).isDone();
+    assertThat(silent).containsExactly(ONE);
+    assertThat(leases.renew(ONE).lease()).isGreaterThan(lease);
+  }
+
+  @Test
+  void a_next_leader_changes_nothing_before_all_have_reported_or_their_leases_have_run_out() {
+    InodeLeaseTable next = table(List.of(ONE, OTHER));
+    InodeLeaseTable.InodeChange change = next.begin(FILE_SYSTEM, List.of(FILE));
+    assertThat(next.begin(FILE_SYSTEM, List.of()).recalled()).as("nobody can rely on it").isDone();
+    next.reported(ONE);
+    assertThat(change.recalled()).isNotDone();
+    next.removeSession(OTHER);
+    assertThat(change.recalled()).isDone();
+
+    InodeLeaseTable known = table(List.of(ONE, OTHER));
+    known.settle(Set.of(ONE));
+    assertThat(known.isSettled()).isFalse();
+    known.settle(Set.of(OTHER));
+    assertThat(known.isSettled()).as("neither of them is left").isTrue();
+
+    InodeLeaseTable silentOnes = table(List.of(ONE));
+    InodeLeaseTable.InodeChange late = silentOnes.begin(FILE_SYSTEM, List.of(FILE));
+    now += late.maxWaitNanos();
+    silentOnes.expire();
+    assertThat(late.recalled()).isDone();
+  }
+
+  @Test
+  void changing_a_whole_set_takes_it_back_in_few_steps() {
+    List<InodeId> files = inodes(1024, 256);
+    assertThat(refused(ONE, files)).isEmpty();
+    int waited = 0;
+    for (InodeId file : files) {
+      InodeLeaseTable.InodeChange change = change(file);
+      if (!change.recalled().isDone()) {
+        waited++;
+        leases.acknowledgeRecall(ONE, leases.pendingRecalls(ONE).number());
+      }
+      assertThat(change.recalled()).isDone();
+      change.end();
+    }
+    assertThat(waited).isEqualTo(3);
+  }
+
+  @Test
+  void a_session_that_alone_relies_on_an_inode_changes_it_without_being_asked() {
+    assertThat(refused(ONE, List.of(FILE))).isEmpty();
+    long lease = leases.renew(ONE).lease();
+    InodeLeaseTable.InodeChange own = leases.begin(FILE_SYSTEM, List.of(FILE), ONE);
+    assertThat(own.recalled()).isDone();
+    assertThat(own.end(lease))
+        .isEqualTo(new InodeLeaseTable.ChangeLeaseInfo(List.of(FILE), lease, List.of()));
+    assertThat(change(FILE).recalled()).as("it is asked when another changes it").isNotDone();
+  }
+
+  @Test
+  void what_another_has_changed_is_not_leased_to_who_read_it_before_and_changes_it_too() {
+    long lease = leases.renew(ONE).lease();
+    long reading = leases.readTimestamp();
+    change(FILE).end();
+    now++;
+    leases.begin(FILE_SYSTEM, List.of(FILE), ONE).end();
+    assertThat(leases.lease(lease, reading, FILE_SYSTEM, List.of(FILE))).containsExactly(FILE);
+  }
+
+  @Test
+  void the_smallest_heap_of_a_metaserver_leases_five_million_files_in_one_group() {
+    InodeLeaseTable table = new InodeLeaseTable(5, List.of(), () -> now, silent::add, 495 << 20);
+    List<InodeId> oneOfEachRange =
+        LongStream.rangeClosed(1, 5_500_000 >> 8).mapToObj(i -> new InodeId(i << 8)).toList();
+    long lease = table.renew(ONE).lease();
+    assertThat(table.lease(lease, table.readTimestamp(), FILE_SYSTEM, oneOfEachRange)).isEmpty();
+  }
+
+  @Test
+  void when_the_table_is_full_what_was_leased_first_is_taken_back() {
+    List<InodeId> files = LongStream.range(1, 1 << 14).mapToObj(i -> new InodeId(i << 8)).toList();
+    assertThat(refused(ONE, files)).isEmpty();
+    assertThat(refused(ONE, inodes(1, 1))).isEmpty();
+    InodeId late = new InodeId(1L << 30);
+    assertThat(refused(ONE, List.of(late))).containsExactly(late);
+
+    InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
+    assertThat(forget.inodes()).containsExactly(files.get(0));
+    leases.acknowledgeRecall(ONE, forget.number());
+    assertThat(refused(ONE, List.of(late))).isEmpty();
+  }
+}

@@ -1,0 +1,161 @@
+package io.curvefs.objectstore;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The object store of a mount with a write-back journal. Writes a session's {@link
+ * JournalClaimMarker} before any of the session's blocks. Thread-safe.
+ */
+public final class JournalClaimingObjectStore implements ObjectStore {
+  private static final Logger log = LoggerFactory.getLogger(JournalClaimingObjectStore.class);
+
+  /**
+   * Limits how long an unmount waits to delete the claims. Leftover claims only delay the deletion
+   * of objects.
+   */
+  private static final int RELEASE_SECONDS_MAX = 15;
+
+  private final ObjectStore store;
+  private final String fsUuid;
+  private final byte[] journalLocation;
+  private final BooleanSupplier isDrained;
+  private final Map<Integer, CompletableFuture<Void>> claims = new ConcurrentHashMap<>();
+
+  /**
+   * Wraps a store.
+   *
+   * @param store the underlying store, which is closed with this one
+   * @param journal the journal's directory on this host
+   * @param isDrained whether the journal has nothing left to commit; called on close
+   */
+  public JournalClaimingObjectStore(
+      ObjectStore store, String fsUuid, String journal, BooleanSupplier isDrained) {
+    this.store = store;
+    this.fsUuid = fsUuid;
+    this.journalLocation = (hostName() + ":" + journal).getBytes(StandardCharsets.UTF_8);
+    this.isDrained = isDrained;
+  }
+
+  /** Reads the host name without a DNS lookup. */
+  private static String hostName() {
+    try {
+      return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
+    } catch (IOException e) {
+      return "unknown";
+    }
+  }
+
+  @Override
+  public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+    Optional<DataObjectKey> block = ObjectKeys.parseBlock(key);
+    if (block.isEmpty()) {
+      return store.put(key, body);
+    }
+    CompletableFuture<Void> claim =
+        claims.compute(
+            (int) (block.get().sliceId() >>> Integer.SIZE),
+            (session, known) ->
+                known == null || known.isCompletedExceptionally() ? claim(session) : known);
+    if (claim.isDone() && !claim.isCompletedExceptionally()) {
+      return store.put(key, body);
+    }
+    CompletableFuture<Void> put = new CompletableFuture<>();
+    claim
+        .thenCompose(claimed -> store.put(key, body))
+        .whenComplete(
+            (done, failure) -> {
+              if (failure == null) {
+                put.complete(null);
+              } else {
+                put.completeExceptionally(Objects.requireNonNullElse(failure.getCause(), failure));
+              }
+            });
+    return put;
+  }
+
+  private CompletableFuture<Void> claim(int session) {
+    return store.put(
+        JournalClaimMarker.of(fsUuid, journalLocation, session).key(),
+        List.of(ByteBuffer.wrap(journalLocation)));
+  }
+
+  @Override
+  public long uploadWindowBytes() {
+    return store.uploadWindowBytes();
+  }
+
+  @Override
+  public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    store.get(key, objectLength, offset, length, into);
+  }
+
+  @Override
+  public void delete(Collection<String> keys) throws ObjectStoreException {
+    store.delete(keys);
+  }
+
+  @Override
+  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+      throws ObjectStoreException {
+    return store.list(prefix, startAfter, limit);
+  }
+
+  @Override
+  public ObjectStoreMetrics metrics() {
+    return store.metrics();
+  }
+
+  /**
+   * Closes the store. If the journal is drained, first deletes its claims, including those of
+   * earlier mounts.
+   */
+  @Override
+  public void close() {
+    try {
+      if (!claims.isEmpty() && isDrained.getAsBoolean() && metrics().outageSeconds() == 0) {
+        claims.clear();
+        Thread release = new Thread(this::release, "journal-claims");
+        release.setDaemon(true);
+        release.start();
+        release.join(TimeUnit.SECONDS.toMillis(RELEASE_SECONDS_MAX));
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      store.close();
+    }
+  }
+
+  private void release() {
+    String journal = JournalClaimMarker.of(fsUuid, journalLocation, 0).journal();
+    try {
+      store.delete(
+          JournalClaimMarker.all(store, fsUuid).stream()
+              .filter(claim -> claim.journal().equals(journal))
+              .map(JournalClaimMarker::key)
+              .toList());
+    } catch (ObjectStoreException e) {
+      log.info(
+          "cannot delete the journal's claims from the bucket; a later mount deletes them"
+              + " when it exits: {}",
+          e.getMessage());
+    }
+  }
+}
