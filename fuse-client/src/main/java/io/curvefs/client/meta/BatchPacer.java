@@ -13,7 +13,7 @@ import java.util.concurrent.locks.LockSupport;
  */
 final class BatchPacer {
   private static final int ENTRIES = 512;
-  private static final int ENTRIES_UNDER_LOAD = 32;
+  private static final int ENTRIES_UNDER_LOAD = 16;
   private static final long LOAD_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(10);
 

@@ -156,8 +156,8 @@ class RemoveJobTest {
                       other.vfs.make(CALLER, ROOT, name("n" + batch), FileType.REGULAR, 0644, 0)));
     }
     assertThat(mount.requests("REMOVE_ENTRIES"))
-        .as("512, then 32 each")
-        .isBetween(3.0, 2 + 512 / 32.0);
+        .as("512, then 16 each")
+        .isBetween(3.0, 2 + 512 / 16.0);
   }
 
   @Test
