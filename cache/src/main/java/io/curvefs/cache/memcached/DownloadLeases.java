@@ -25,8 +25,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A lease is a counter on the block's server, created with {@code add}. It expires within {@link
  * #TTL_SECONDS} unless its holder renews it, so all leases of a dead host end together. Waiters
- * poll it with {@code incr}, which also tells the holder that they exist. Leases only save
- * downloads: after any failure the caller goes to the object store. Thread-safe.
+ * poll it with {@code incr}. Leases only save downloads: after any failure the caller goes to the
+ * object store. Thread-safe.
  */
 public final class DownloadLeases implements AutoCloseable {
   /** memcached's clock ticks once a second, so a lease lasts 2 to 3 s from its last renewal. */
@@ -109,12 +109,6 @@ public final class DownloadLeases implements AutoCloseable {
     private Lease(MemcachedNode server, String key) {
       this.server = server;
       this.key = key;
-    }
-
-    /** Whether another host has asked for the block since the lease was taken. */
-    public boolean isAwaited() {
-      String polls = ask(server, key, "incr " + key + " 0").strip();
-      return isCount(polls) && !polls.equals("0");
     }
 
     /** Releases the lease after an attempt to store the block. */

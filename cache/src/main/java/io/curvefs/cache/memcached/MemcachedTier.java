@@ -295,19 +295,13 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Stores a block that was downloaded under a lease, and releases the lease. If the queue is full
-   * and other hosts wait for the block, the calling thread stores it instead of dropping it.
+   * Stores a block that was downloaded under a lease, and releases the lease. If the queue is full,
+   * the calling thread stores it: a host that lags behind would download a dropped block again.
    */
   public void offer(SliceBlockId id, PagedBytes content, DownloadLeases.Lease lease) {
     Runnable store = () -> lease.finish(storeOffered(id, content));
-    if (storeQueue.offer(content, store)) {
-      return;
-    }
-    if (lease.isAwaited()) {
+    if (!storeQueue.offer(content, store)) {
       store.run();
-    } else {
-      counters.drops.increment();
-      lease.release();
     }
   }
 
