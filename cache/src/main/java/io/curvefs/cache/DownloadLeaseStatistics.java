@@ -1,7 +1,7 @@
 package io.curvefs.cache;
 
 /**
- * What a mount has done with the download leases in memcached.
+ * Counters of a mount's download leases in memcached.
  *
  * @param acquired leases under which this mount downloaded a block
  * @param waits waits for another host's download

@@ -40,7 +40,7 @@ final class BlockPresence {
 
   /**
    * Reads and discards the first and the last part of each block. Parts are flushed in order, so
-   * these two lie on the pages that hold the block.
+   * these two are stored on the pages that hold the block.
    */
   private static List<SliceBlockId> readable(
       MemcachedNode node, MemcachedPartFormat format, List<SliceBlockId> ids) throws IOException {

@@ -44,7 +44,8 @@ public final class DownloadLeases implements AutoCloseable {
   private static final int POLL_DIVISOR = 4;
 
   /**
-   * A host that failed to store a block takes no lease for this long: others would wait in vain.
+   * A host that failed to store a block takes no lease for this long, so that no other host waits
+   * for it.
    */
   private static final Duration STORE_RETRY = Duration.ofSeconds(10);
 

@@ -13,8 +13,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Consistent hashing: a ring of points, for each server in proportion to its weight, at places that
- * follow from its name alone. What hashes between two points belongs to the server of the latter,
- * so that a server that comes or goes moves only its own share. Immutable; pure.
+ * follow from its name alone. A key that hashes between two points belongs to the server of the
+ * latter, so that adding or removing a server moves only its own share. Immutable; pure.
  *
  * @param <S> what is known of a server
  */

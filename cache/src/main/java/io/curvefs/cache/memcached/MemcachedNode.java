@@ -126,7 +126,7 @@ final class MemcachedNode {
     return everConnected && now - lostAt < options.retryAfter().toNanos() * TRIES_AWAITED;
   }
 
-  /** What the server can hold; meaningful once it has been in service. */
+  /** The server's capacity; valid once it has been in service. */
   MemcachedServerCapacity capacity() {
     return capacity;
   }

@@ -63,7 +63,7 @@ final class MemcachedWriteThrough implements AutoCloseable {
     }
   }
 
-  /** What is queued still runs, and fails at once when the servers are closed. */
+  /** Queued stores still run, and fail at once if the servers are closed. */
   @Override
   public void close() {
     threads.shutdown();
