@@ -173,6 +173,10 @@ class AuthenticationTest {
 
       int made = Integer.parseInt(work.get().strip());
       assertThat(Shell.bash(mount.root(), "cat */f | sort -u").lines()).hasSize(made + 1);
+      Await.until(
+          "a heartbeat, which tells a new coordinator leader the mount's token",
+          SOON,
+          () -> json(cluster.run(List.of("clients", "--json"))).get(0).has("token_id"));
       JsonNode client = json(cluster.run(List.of("clients", "--json"))).get(0);
       assertThat(client.get("session").asString()).isEqualTo(before);
       assertThat(cluster.members("token", "list").ok().out())
