@@ -93,7 +93,11 @@ class MemoryS3ServerTest extends ObjectStoreContract {
         .containsExactly(third.versionId(), second.versionId(), first.versionId());
     assertThat(
             sdk.getObjectAsBytes(
-                    r -> r.bucket("versioned").key("k").versionId(first.versionId()).range("bytes=1-2"))
+                    r ->
+                        r.bucket("versioned")
+                            .key("k")
+                            .versionId(first.versionId())
+                            .range("bytes=1-2"))
                 .asUtf8String())
         .isEqualTo("ir");
     assertThatThrownBy(
