@@ -240,6 +240,7 @@ class MetricsTest {
     assertThat(samples.get("curvefs_sessions")).isPositive();
     assertThat(samples.get("curvefs_server_disk_total_bytes"))
         .isGreaterThanOrEqualTo(samples.get("curvefs_server_disk_free_bytes"));
+    Map<String, Double> later = serverMetrics().samples(); // the log may grow during a scrape
     double inodes = 0;
     for (int group = 0; group <= 3; group++) {
       String tag = "{group=\"" + group + "\"}";
@@ -253,7 +254,7 @@ class MetricsTest {
               "curvefs_raft_log_writes_seconds_count" + tag,
               writes -> assertThat(writes).isPositive());
       assertThat(samples.get("curvefs_raft_applied_index" + tag))
-          .isLessThanOrEqualTo(samples.get("curvefs_raft_last_index" + tag));
+          .isLessThanOrEqualTo(later.get("curvefs_raft_last_index" + tag));
       inodes += samples.getOrDefault("curvefs_group_inodes" + tag, 0.0);
     }
     assertThat(inodes).isGreaterThanOrEqualTo(3); // the root, the block and the directory
@@ -261,13 +262,16 @@ class MetricsTest {
 
   @Test
   void each_entry_of_a_group_alone_is_one_fsynced_write_of_its_log_at_most() throws IOException {
+    // A scrape is not atomic, and background jobs write entries too. So the entries are counted
+    // over an interval that contains the one of the writes.
+    Scrape first = serverMetrics();
     Scrape before = serverMetrics();
     for (int i = 0; i < 20; i++) {
       Files.createFile(mount.path("entry-" + i));
     }
     Scrape after = serverMetrics();
 
-    double entries = grown("curvefs_raft_commits_seconds_count", before, after);
+    double entries = grown("curvefs_raft_commits_seconds_count", first, serverMetrics());
     assertThat(entries).isGreaterThanOrEqualTo(20);
     assertThat(grown("curvefs_raft_log_writes_seconds_count", before, after))
         .isBetween(1.0, entries);
