@@ -283,11 +283,9 @@ class WarmupTest {
   void without_a_path_the_jobs_of_all_mounts_are_listed() {
     // Mounts of other tests come, go and die: only those of this class are left in sight.
     assertThat(
-            Shell.bash(
-                Path.of("/"),
-                "unshare --mount bash -c 'grep \" fuse.curvefs \" /proc/mounts | cut -d \" \" -f 2"
-                    + " | grep -vxF -e %s -e %s -e %s | xargs -rn 1 umount -cl; %s warmup list'"
-                        .formatted(mount.root(), readOnly.root(), small.root(), Checkout.CURVEFS)))
+            Shell.inMountNamespace(Checkout.CURVEFS + " warmup list", mount, readOnly, small)
+                .ok()
+                .out())
         .contains(mount.root() + ":", readOnly.root() + ":", small.root() + ":");
   }
 

@@ -234,12 +234,7 @@ class CloneTest {
         """;
 
     Shell.Result result =
-        Shell.run(
-            "unshare",
-            "--mount",
-            "bash",
-            "-c",
-            "cd " + one.root() + "; " + script.formatted(Checkout.CURVEFS));
+        Shell.inMountNamespace("cd " + one.root() + "; " + script.formatted(Checkout.CURVEFS), one);
 
     assertThat(result.err())
         .contains("theirs: permission denied", "covered: another file system is mounted there");

@@ -228,8 +228,8 @@ class LifeTest {
         "mount --make-rprivate / && mount --rbind /tmp /tmp && mount -o remount,bind,%s /tmp"
             .formatted(option);
     String stats = "bash %s stats %s --once".formatted(Checkout.CURVEFS, mount.root());
-    String script = "unshare -m bash -c '" + remounted + " && " + stats + "'";
-    assertThat(Shell.bash(Path.of("/"), script)).contains("curvefs.handles.open");
+    assertThat(Shell.inMountNamespace(remounted + " && " + stats, mount).ok().out())
+        .contains("curvefs.handles.open");
   }
 
   @Test
