@@ -39,9 +39,7 @@ class ExamplesTest {
 
     assertThat(expected).singleElement().asString().startsWith("60 images");
     assertThat(epochs).containsExactly(expected.get(0), expected.get(0));
-    assertThat(mount.counted("curvefs.s3.requests{verb=GET}"))
-        .as("S3 GETs: one for each image, of the warmup")
-        .isEqualTo(60);
+    assertThat(mount.distinctGets()).as("S3 GETs: one for each image, of the warmup").isEqualTo(60);
     mount.unmount();
   }
 

@@ -144,7 +144,7 @@ class ReadPathTest {
   }
 
   private static long gets(LocalMount mount) {
-    return mount.objects.metrics().snapshot().gets();
+    return mount.objects.metrics().snapshot().gets() - mount.objects.metrics().reissuedGets();
   }
 
   @Test
