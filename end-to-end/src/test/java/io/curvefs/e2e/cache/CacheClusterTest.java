@@ -101,6 +101,16 @@ class CacheClusterTest {
     after(
         () -> cluster.cacheCluster("bind", "shared", "--fs", fileSystem).ok(),
         Map.of(reader, address, writer, address));
+    awaitInService(reader, members.length);
+    awaitInService(writer, members.length);
+  }
+
+  /** A mount logs its servers before it connects to them. Each of these has 64 MiB. */
+  private static void awaitInService(Mount mount, int servers) {
+    Await.until(
+        servers + " servers in service",
+        FOLLOW_MAX,
+        () -> mount.counted("curvefs.memcached.memory.bytes.max") == servers * (64L << 20));
   }
 
   /**
@@ -356,6 +366,7 @@ class CacheClusterTest {
     after(
         () -> cluster.cacheCluster("remove-server", "shared", large.address()).ok(),
         Map.of(reader, first.address()));
+    awaitInService(reader, 2);
     assertThat(coldEpoch(reader))
         .as("only a read in flight at the switch misses")
         .isLessThanOrEqualTo(1);
@@ -375,6 +386,7 @@ class CacheClusterTest {
     Mount plain = cluster.mount(fileSystem, "memcached_populate=all");
     Mount asked = cluster.mount(fileSystem, "cache_duplicates");
     try {
+      awaitInService(plain, 1);
       write(plain);
       awaitFilled(plain);
       epoch(asked);
