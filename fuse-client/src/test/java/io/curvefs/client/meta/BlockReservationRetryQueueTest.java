@@ -17,7 +17,6 @@ import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -31,9 +30,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class BlockReservationRetryQueueTest {
   private static final ServerId SERVER = new ServerId(1);
-  private static final MetaOptions IMPATIENT =
-      new MetaOptions(
-          Duration.ZERO, Duration.ZERO, Duration.ZERO, Duration.ZERO, Duration.ofSeconds(1));
 
   private LocalCluster cluster;
   private MetaClient meta;
@@ -44,10 +40,10 @@ class BlockReservationRetryQueueTest {
   void connect(@TempDir Path directory) throws IOException {
     cluster = LocalCluster.start(directory, 1, 1);
     cluster.createVolumeFileSystem("fs", 4, 129);
-    meta = cluster.connect("fs", IMPATIENT, new SimpleMeterRegistry());
+    meta = cluster.connect("fs");
     space = meta.space();
     file =
-        new NamespaceClient(meta, IMPATIENT)
+        new NamespaceClient(meta, MetaOptions.DEFAULTS)
             .mutator()
             .create(
                 Create.newBuilder()

@@ -156,6 +156,8 @@ class RpcTest {
 
   @Test
   void a_server_that_does_not_answer_is_waited_for_no_longer_than_asked() {
+    handler.set(answering(HelloReply.getDefaultInstance()));
+    hello(LONG).join(); // a request that times out before it is connected is UNREACHABLE
     handler.set((method, request, deadline) -> new CompletableFuture<>());
 
     assertThat(refusalOf(hello(Duration.ofMillis(200)))).isEqualTo(ErrorCode.TIMED_OUT);

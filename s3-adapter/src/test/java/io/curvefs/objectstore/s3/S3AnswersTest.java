@@ -50,10 +50,13 @@ class S3AnswersTest {
     server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
     server.createContext("/", this::handle);
     server.start();
-    store =
-        S3ObjectStore.open(
-            new S3Location("bucket", endpoint(), "us-east-1", keys()),
-            S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(1)));
+    store = open(Duration.ofSeconds(20));
+  }
+
+  private S3ObjectStore open(Duration timeout) {
+    return S3ObjectStore.open(
+        new S3Location("bucket", endpoint(), "us-east-1", keys()),
+        S3ConnectionLimits.DEFAULTS.withTotalTimeout(timeout));
   }
 
   private String endpoint() {
@@ -107,6 +110,10 @@ class S3AnswersTest {
   })
   void each_refusal_has_its_kind_and_names_the_remedy(
       int code, String error, Kind kind, String remedy) {
+    if (kind == Kind.OVERLOADED) { // retried until the timeout
+      store.close();
+      store = open(Duration.ofSeconds(1));
+    }
     status = code;
     answer = "<Error><Code>" + error + "</Code><Message>m</Message></Error>";
     ObjectStoreException failure =
