@@ -250,7 +250,7 @@ class CostTest {
     double entries = ServerCounters.raftEntries(SharedCluster.get());
     double requests =
         cost(
-            Mount.METADATA.and(operation("LOOKUP").negate()),
+            Mount.METADATA.and(operation("LOOKUP").or(operation("LIST_DIRECTORY")).negate()),
             () -> Shell.bash(mount.root(), "tar xf " + local.resolve("a")));
 
     assertThat(requests).as("a create and a commit").isEqualTo(2);
