@@ -30,9 +30,12 @@ public final class ReferencedObjectSet {
     return set;
   }
 
-  /** Adds the blocks that the extent references. A hole references none. */
+  /**
+   * Adds the blocks that the extent references. A hole references none, and neither does an
+   * imported extent: its object is not the file system's, and must never be collected.
+   */
   public void add(Extent extent) {
-    if (extent.getSlice() != 0) {
+    if (extent.getSlice() != 0 && !extent.hasImported()) {
       int first = extent.getSliceOffset() / ChunkLayout.BLOCK_BYTES;
       int last = (extent.getSliceOffset() + extent.getLength() - 1) / ChunkLayout.BLOCK_BYTES;
       add(extent.getSlice(), extent.getSliceLength(), (2 << last) - (1 << first));

@@ -210,6 +210,11 @@ public final class MetaClient implements AutoCloseable {
     return routes.supportsBatches();
   }
 
+  /** Whether all metaservers support imported files. */
+  public boolean supportsImports() {
+    return routes.supportsImports();
+  }
+
   RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
   }

@@ -78,6 +78,11 @@ final class MountRoutingTable {
     return routing.getBatches();
   }
 
+  /** See {@code Routing.imports}. */
+  boolean supportsImports() {
+    return routing.getImports();
+  }
+
   /** Returns the UUID of the file system's cluster. */
   String cluster() {
     return routing.getClusterUuid();

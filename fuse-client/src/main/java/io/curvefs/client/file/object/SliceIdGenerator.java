@@ -38,13 +38,23 @@ public final class SliceIdGenerator {
   }
 
   public SliceId next() throws ErrorCodeException {
+    return next(1);
+  }
+
+  /** Returns the first of {@code count} consecutive IDs. */
+  public SliceId next(int count) throws ErrorCodeException {
     SessionId session = sessions.current();
-    long number = issued.getAndIncrement();
-    if (number >= COUNT) {
-      throw new ErrorCodeException(
-          ErrorCode.EIO,
-          "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
+    while (true) {
+      long number = issued.getAndAdd(count);
+      if (number + count > COUNT) {
+        throw new ErrorCodeException(
+            ErrorCode.EIO,
+            "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
+      }
+      long counter = (first + number) % COUNT;
+      if (counter + count <= COUNT) { // a range in which the counter wraps around is skipped
+        return SliceId.of(session, 1 + counter);
+      }
     }
-    return SliceId.of(session, 1 + (first + number) % COUNT);
   }
 }
