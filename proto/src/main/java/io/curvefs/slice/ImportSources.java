@@ -14,9 +14,12 @@ import java.util.stream.Stream;
 /** Identifies and looks up the import sources of a file system. */
 public final class ImportSources {
   /** Sources are part of the routing, which every mount fetches. */
-  public static final int PER_FILE_SYSTEM_MAX = 256;
+  public static final int PER_FILE_SYSTEM_MAX = 1024;
 
-  private static final Pattern ENDPOINT = Pattern.compile("(?i)(https?)://([^/]+)(.*?)/*");
+  /** Why a file system on volumes rejects an import. */
+public static final String NOT_ON_VOLUMES = "its data is on volumes, and imported files need a file system in a bucket: create one with 'curvefs fs create --bucket', or download the objects and use 'curvefs copy'";
+
+private static final Pattern ENDPOINT = Pattern.compile("(?i)(https?)://([^/]+)(.*?)/*");
 
   /** Bucket names are unique across these endpoints. */
   private static final Pattern AWS =
@@ -51,7 +54,16 @@ public final class ImportSources {
     return AWS.matcher(host).matches() ? "" : scheme + "://" + host + url.group(3);
   }
 
-  public static Optional<ImportSource> find(FileSystem fileSystem, int id) {
+  public static boolean isSameEndpoint(String one, String other) {
+ return normalizeEndpoint(one).equals(normalizeEndpoint(other));
+}
+
+/** Whether two sources have the same endpoint, bucket and prefix. */
+public static boolean haveSameLocation(ImportSource one, ImportSource other) {
+ return url(one).equals(url(other)) && isSameEndpoint(one.getStore().getEndpoint(), other.getStore().getEndpoint());
+}
+
+public static Optional<ImportSource> find(FileSystem fileSystem, int id) {
     return fileSystem.getSourcesList().stream().filter(one -> one.getId() == id).findFirst();
   }
 
@@ -73,10 +85,10 @@ public final class ImportSources {
 
   private static Stream<ImportSource> inBucket(
       FileSystem fileSystem, String endpoint, String bucket) {
-    String wanted = normalizeEndpoint(endpoint);
+    
     return fileSystem.getSourcesList().stream()
         .filter(source -> source.getStore().getBucket().equals(bucket))
-        .filter(source -> normalizeEndpoint(source.getStore().getEndpoint()).equals(wanted));
+        .filter(source -> isSameEndpoint(source.getStore().getEndpoint(), endpoint));
   }
 
   /** Returns {@code s3://bucket/prefix}. */

@@ -23,7 +23,8 @@ public final class ImportedExtents {
    * @param extents all extents of the chunk, oldest first
    */
   public static List<Extent> underlay(List<Extent> extents) {
-    List<Extent> visible = VisibleExtents.of(extents).flattened();
+    if (extents.stream().noneMatch(Extent::hasImported)) { return List.of(); }
+List<Extent> visible = VisibleExtents.of(extents).flattened();
     Set<Long> slices = new HashSet<>();
     visible.stream().filter(Extent::hasImported).forEach(piece -> slices.add(piece.getSlice()));
     List<Extent> underlay = new ArrayList<>();
@@ -35,7 +36,12 @@ public final class ImportedExtents {
     return underlay;
   }
 
-  private static Extent hole(Extent range) {
+  /** Returns how many bytes of a chunk are read from import sources. */
+public static long visibleBytes(List<Extent> extents) {
+ return VisibleExtents.of(extents).flattened().stream().filter(Extent::hasImported).mapToLong(Extent::getLength).sum();
+}
+
+private static Extent hole(Extent range) {
     return Extent.newBuilder()
         .setChunkOffset(range.getChunkOffset())
         .setLength(range.getLength())

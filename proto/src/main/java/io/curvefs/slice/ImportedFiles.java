@@ -1,5 +1,6 @@
 package io.curvefs.slice;
 
+import io.curvefs.proto.InodeOrBuilder;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
@@ -142,7 +143,12 @@ public final class ImportedFiles {
         : Status.CHANGED_AT_SOURCE;
   }
 
-  /** Whether the file was imported from this key, even if it was modified since. */
+  /** Whether the file still has the record that a conditional change was based on. */
+public static boolean hasRecord(InodeOrBuilder inode, ImportRecord record) {
+ return inode.getExtras().hasImported() && inode.getExtras().getImported().equals(record);
+}
+
+/** Whether the file was imported from this key, even if it was modified since. */
   public static boolean isImportOf(Inode inode, String bucket, String fullKey) {
     return inode.getExtras().hasImported()
         && inode.getExtras().getImported().getKeyHash() == IdentityHash.of(bucket, fullKey);

@@ -1,5 +1,8 @@
 package io.curvefs.client.meta;
 
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.FileType;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
@@ -57,21 +60,34 @@ public final class BatchClient {
    * Creates all entries of a batch, or none. Does not enforce quotas.
    *
    * @return the id of the first entry, which the others follow consecutively; null if there is none
-   * @throws ErrorCodeException EEXIST if any name is taken
+   * @throws ErrorCodeException EEXIST if any name is taken; CHANGED or EXDEV as described for {@code ReplacedImport}
    */
   @CanIgnoreReturnValue
   public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
-    MutationSender.MutationResult changed = null;
-    try {
-      changed =
-          send(new InodeId(batch.getParent()), MutateRequest.newBuilder().setCreateBatch(batch));
-      return batch.getEntriesCount() == 0 ? null : new InodeId(changed.reply().getNumber());
+    InodeId parent = new InodeId(batch.getParent());
+MutateRequest.Builder request = MutateRequest.newBuilder().setCreateBatch(batch);
+List<BatchRemover.NamedInode> replaced = replacedBy(batch);
+MutationSender.MutationResult changed = null;
+try {
+changed = replaced.isEmpty() ? send(parent, request) : mutator.removeEntries(parent, replaced, () -> send(parent, request));
+return batch.getEntriesCount() == 0 ? null : new InodeId(changed.reply().getNumber());
     } finally {
       mutator.created(batch, changed);
     }
   }
 
-  /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
+  private static List<BatchRemover.NamedInode> replacedBy(CreateBatch batch) {
+ List<BatchRemover.NamedInode> replaced = new ArrayList<>();
+ for (NewEntry entry : batch.getEntriesList()) {
+  if (entry.hasReplaces()) {
+   Inode.Builder file = Inode.newBuilder().setId(entry.getReplaces().getInode()).setType(FileType.REGULAR);
+   replaced.add(new BatchRemover.NamedInode(entry.getName(), file.build()));
+  }
+ }
+ return replaced;
+}
+
+/** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
   public void share(List<ShareChunks> files) throws ErrorCodeException {
     Map<RaftGroupId, ShareFiles.Builder> byGroup = new HashMap<>();
     for (ShareChunks file : files) {

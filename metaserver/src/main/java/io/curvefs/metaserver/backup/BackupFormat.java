@@ -12,6 +12,9 @@ import java.util.zip.CRC32C;
 final class BackupFormat {
   static final int VERSION = 1;
 
+/** The same layout, for a cluster with import sources, which earlier versions must not restore. */
+static final int VERSION_IMPORTS = 2;
+
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
 
@@ -23,8 +26,8 @@ final class BackupFormat {
 
   private BackupFormat() {}
 
-  static byte[] fileHeader() {
-    return ByteBuffer.allocate(FILE_HEADER_BYTES).put(MAGIC).putInt(VERSION).array();
+  static byte[] fileHeader(int version) {
+    return ByteBuffer.allocate(FILE_HEADER_BYTES).put(MAGIC).putInt(version).array();
   }
 
   static boolean hasMagic(byte[] fileHeader) {

@@ -33,11 +33,11 @@ public final class BackupReader {
       throw new IOException(name + " is not a backup written by 'curvefs backup'");
     }
     int version = BackupFormat.versionOf(start);
-    if (version != BackupFormat.VERSION) {
+    if (version != BackupFormat.VERSION && version != BackupFormat.VERSION_IMPORTS) {
       throw new IOException(
-          ("%s is a backup in format %d, but this curvefs reads format %d: use the version"
+          ("%s is a backup in format %d, but this curvefs reads formats up to %d: use the version"
                   + " that wrote it, or a newer one")
-              .formatted(name, version, BackupFormat.VERSION));
+              .formatted(name, version, BackupFormat.VERSION_IMPORTS));
     }
     BackupRecord first = read();
     if (!first.hasHeader()) {

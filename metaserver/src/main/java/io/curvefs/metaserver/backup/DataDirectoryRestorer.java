@@ -50,7 +50,11 @@ public final class DataDirectoryRestorer {
   private static final String PROPERTIES = "restored.properties";
   private static final String FORMAT = "format";
   private static final String FORMAT_VERSION = "1";
-  private static final String CLUSTER = "cluster.uuid";
+  
+/** For a backup with import sources, so that earlier versions do not start from it. */
+private static final String FORMAT_VERSION_IMPORTS = "2";
+
+private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";
 
   /** Present in a new ext4 file system. */
@@ -78,7 +82,7 @@ public final class DataDirectoryRestorer {
       Files.createDirectory(partial);
       writeRows(backup, partial, progress);
       Properties properties = new Properties();
-      properties.setProperty(FORMAT, FORMAT_VERSION);
+      properties.setProperty(FORMAT, backup.header().getImports() ? FORMAT_VERSION_IMPORTS : FORMAT_VERSION);
       properties.setProperty(CLUSTER, backup.header().getClusterUuid());
       properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
@@ -162,7 +166,8 @@ public final class DataDirectoryRestorer {
     try (Reader reader = Files.newBufferedReader(restored.resolve(PROPERTIES))) {
       properties.load(reader);
     }
-    if (!FORMAT_VERSION.equals(properties.getProperty(FORMAT))) {
+    String format = properties.getProperty(FORMAT);
+if (!FORMAT_VERSION.equals(format) && !FORMAT_VERSION_IMPORTS.equals(format)) {
       throw new IOException(restored + " was written by a newer curvefs: start that version");
     }
     long term = Long.parseLong(properties.getProperty(TERM));

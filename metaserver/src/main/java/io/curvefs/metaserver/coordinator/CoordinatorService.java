@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
+import io.curvefs.proto.ImportSource;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
@@ -48,6 +49,7 @@ public final class CoordinatorService {
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
+private final ImportSourceRequestHandler sources;
   private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
   private final BalanceLimitsHandler limits;
@@ -74,6 +76,7 @@ public final class CoordinatorService {
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
+this.sources = new ImportSourceRequestHandler(coordinator);
     this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
     this.limits = new BalanceLimitsHandler(coordinator);
@@ -127,7 +130,9 @@ public final class CoordinatorService {
       case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_BUCKET -> jobs.setBucket(leaderTerm, request.getSetBucket());
-      case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
+      case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
+case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
+case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
       case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());
       case EMPTY_SERVER -> leaving.handle(leaderTerm, request.getEmptyServer());
@@ -223,7 +228,10 @@ public final class CoordinatorService {
     ObjectStoreConfig.Builder store = fileSystem.getObjectStore().toBuilder();
     FileSystem.Builder without =
         fileSystem.toBuilder().setObjectStore(store.clearSecretKey().clearAccessKey());
-    if (fileSystem.hasVolumeStorage()) {
+    for (ImportSource.Builder source : without.getSourcesBuilderList()) {
+ source.clearNonce().getStoreBuilder().clearSecretKey().clearAccessKey();
+}
+if (fileSystem.hasVolumeStorage()) {
       for (Volume.Builder volume : without.getVolumeStorageBuilder().getVolumesBuilderList()) {
         volume.setUri(VolumeUri.redacted(volume.getUri()));
       }
@@ -334,6 +342,7 @@ public final class CoordinatorService {
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
+ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
     CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
     if (tables.servers().contains(heartbeat.getServer())) {

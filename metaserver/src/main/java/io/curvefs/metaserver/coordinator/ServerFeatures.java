@@ -44,8 +44,11 @@ public final class ServerFeatures {
   /** Servers understand the batched requests of tree commands, and their effects. */
   public static final int BATCHES = 10;
 
-  /** The feature level of this version. */
-  public static final int CURRENT = BATCHES;
+  /** Replicas store import sources and imported files. */
+public static final int IMPORTS = 11;
+
+/** The feature level of this version. */
+  public static final int CURRENT = IMPORTS;
 
   private ServerFeatures() {}
 }

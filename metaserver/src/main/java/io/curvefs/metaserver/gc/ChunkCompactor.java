@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
@@ -30,7 +31,7 @@ import org.slf4j.LoggerFactory;
  * Reclaims the overwritten data in a chunk. A chunk with many extents is rewritten as one slice if
  * that needs far fewer extents. Otherwise, if whole objects are hidden, the extents are trimmed to
  * their visible parts, which copies no data. Extents added concurrently still take precedence.
- * Single-threaded.
+ * Imported data is never copied, so metaservers do not contact import sources. Single-threaded.
  *
  * <p>The new slice is registered as garbage before it is written, and unregistered by the entry
  * that uses it. So it is collected whenever it stays unused, for example because the chunk changed
@@ -70,20 +71,21 @@ final class ChunkCompactor {
     if (chunk == null) {
       return;
     }
-    List<Extent> visible = VisibleExtents.of(chunk.getExtentsList()).flattened();
-    Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk);
-    boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
-    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
-    boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
-    if (many && isWorthCopying && 2 * contiguousRanges(visible) <= chunk.getExtentsCount()) {
-      rewrite(work, visible);
-    } else if (!ReferencedObjectSet.of(visible)
-        .equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
-      work.replace(visible, NO_RESERVATION);
-    }
-  }
+    List<Extent> visible = ImportedExtents.own(VisibleExtents.of(chunk.getExtentsList()).flattened());
+List<Extent> underlay = ImportedExtents.underlay(chunk.getExtentsList());
+Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
+boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
+long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
+int extentsAfter = underlay.size() + contiguousRanges(visible);
+if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
+ rewrite(work, visible);
+} else if (!ReferencedObjectSet.of(visible).equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
+ work.replace(visible, NO_RESERVATION);
+}
+}
 
-  /**
+/**
    * Returns the number of contiguous data ranges, the fewest extents that a rewrite can leave.
    * Ignoring it would make each change to a sparse chunk trigger a full copy.
    */
@@ -132,13 +134,16 @@ final class ChunkCompactor {
     }
   }
 
-  /** One compaction attempt, with the chunk as it was read. */
+  /** One compaction attempt, with the chunk as it was read.
+*
+* @param underlay the imported extents, which stay; see {@link ImportedExtents#underlay}
+*/
   private record Compaction(
       MetadataRaftGroup group,
       LeaderState leadership,
       FileSystem fileSystem,
       LeaderState.TouchedChunk touched,
-      Chunk chunk) {
+      Chunk chunk, List<Extent> underlay) {
 
     long reserve() throws IOException {
       return BlockingProposer.propose(
@@ -174,7 +179,7 @@ final class ChunkCompactor {
           propose(
               effect()
                   .addAllBefore(chunk.getExtentsList())
-                  .addAllAfter(after)
+                  .addAllAfter(underlay).addAllAfter(after)
                   .setReservation(reservation));
       log.debug(
           "inode {} chunk {}: {} extents {} {}",
@@ -182,7 +187,7 @@ final class ChunkCompactor {
           touched.index(),
           chunk.getExtentsCount(),
           replaced ? "became" : "changed concurrently and were not compacted to",
-          after.size());
+          underlay.size() + after.size());
     }
 
     private ReplaceExtents.Builder effect() {

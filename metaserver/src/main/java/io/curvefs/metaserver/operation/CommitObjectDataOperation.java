@@ -65,5 +65,6 @@ final class CommitObjectDataOperation {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "an extent reaches beyond its chunk or slice");
     }
+if (extent.hasImported()) { ImportedDataChecks.check(extent); }
   }
 }

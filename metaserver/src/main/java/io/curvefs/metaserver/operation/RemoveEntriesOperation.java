@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.operation;
 
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.ImportedFiles;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -35,12 +37,17 @@ final class RemoveEntriesOperation {
       if (dentry == null || dentry.getChild() != entry.getChild()) {
         continue;
       }
-      if (dentry.getType() == FileType.DIRECTORY) {
-        RemoveDirOperation.addSteps(plan, parent, name, dentry, context);
-      } else {
-        UnlinkOperation.addSteps(plan, parent, name, dentry, context);
-      }
-    }
-    return plan.build();
+      if (entry.hasIfImported()) {
+ Inode file = context.inode(OperationChecks.id(entry.getChild()));
+ if (file != null && ImportedFiles.hasRecord(file, entry.getIfImported())) {
+  UnlinkOperation.addSteps(plan, parent, name, dentry, entry.getIfImported(), context);
+ }
+} else if (dentry.getType() == FileType.DIRECTORY) {
+ RemoveDirOperation.addSteps(plan, parent, name, dentry, context);
+} else {
+ UnlinkOperation.addSteps(plan, parent, name, dentry, null, context);
+}
+}
+return plan.build();
   }
 }

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.operation;
 
+import io.curvefs.proto.ImportRecord;
+import org.jspecify.annotations.Nullable;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -23,19 +25,19 @@ final class UnlinkOperation {
       throw new ErrorCodeException(ErrorCode.EISDIR);
     }
     MutationPlan.Builder plan = MutationPlan.builder();
-    addSteps(plan, parent, unlink.getName(), dentry, context);
+    addSteps(plan, parent, unlink.getName(), dentry, null, context);
     return plan.reply(OperationChecks.id(dentry.getChild()), null).parent(parent).build();
   }
 
-  /** Adds the effects that remove an existing entry of a file. */
-  static void addSteps(
-      MutationPlan.Builder plan,
-      InodeId parent,
-      ByteString name,
-      Dentry dentry,
-      MutationPlanningContext context)
-      throws ErrorCodeException {
-    InodeId child = OperationChecks.id(dentry.getChild());
+  /**
+ * Adds the effects that remove an existing entry of a file.
+ *
+ * @param ifImported the import record that the file must still have, or null for no condition
+ */
+static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, @Nullable ImportRecord ifImported, MutationPlanningContext context) throws ErrorCodeException {
+InodeId child = OperationChecks.id(dentry.getChild());
+Effect.Builder unlink = new InodeRemovalEffects(child, parent, name).ofFile(context);
+if (ifImported != null) { unlink.getChangeLinksBuilder().setIfImported(ifImported); }
     plan.step(
             parent,
             Effect.newBuilder()
@@ -45,6 +47,6 @@ final class UnlinkOperation {
                         .setName(name)
                         .setChild(child.value())
                         .setType(dentry.getType())))
-        .step(child, new InodeRemovalEffects(child, parent, name).ofFile(context));
+        .step(child, unlink);
   }
 }

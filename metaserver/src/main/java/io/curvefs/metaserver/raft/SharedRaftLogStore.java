@@ -55,7 +55,12 @@ final class SharedRaftLogStore implements AutoCloseable {
    */
   private static final byte[] FORMAT_AUTH = {4};
 
-  private static final byte[] NOTHING = {};
+  /**
+ * The same layout, marking a metaserver of a cluster with import sources: earlier versions would not record that an imported file was modified.
+ */
+private static final byte[] FORMAT_IMPORTS = {5};
+
+private static final byte[] NOTHING = {};
 
   private static final long MEMTABLE_BYTES = 64L << 20;
 
@@ -163,7 +168,7 @@ final class SharedRaftLogStore implements AutoCloseable {
     byte[] format = db.get(RaftLogKeys.format());
     if (format == null) {
       db.put(synced, RaftLogKeys.format(), FORMAT);
-    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH)
+    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH, FORMAT_IMPORTS)
         .noneMatch(known -> Arrays.equals(format, known))) {
       throw new IOException(
           "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
@@ -188,7 +193,13 @@ final class SharedRaftLogStore implements AutoCloseable {
    * @param authEnabled whether to also exclude versions without support for tokens
    */
   void preventDowngrade(boolean authEnabled) throws IOException {
-    byte[] format = authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS;
+    raiseFormat(authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS);
+}
+
+/** Raises the format version so that versions without imported files no longer start here. */
+void recordImports() throws IOException { raiseFormat(FORMAT_IMPORTS); }
+
+private void raiseFormat(byte[] format) throws IOException {
     use(
         open -> {
           if (Arrays.compare(open.get(RaftLogKeys.format()), format) < 0) {

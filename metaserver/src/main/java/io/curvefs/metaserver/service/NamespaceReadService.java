@@ -353,7 +353,7 @@ record NamespaceReadService(
                 .addAllChunks(found.chunks)
                 .setChunksKnown(count));
         for (IndexedChunk chunk : found.chunks) {
-          extents += chunk.getChunk().getExtentsCount() + chunk.getChunk().getBlocksCount();
+          extents += PagedRowScanner.weight(chunk.getChunk());
         }
       }
     }

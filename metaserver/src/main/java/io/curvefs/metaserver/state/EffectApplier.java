@@ -80,7 +80,7 @@ final class EffectApplier {
       case REMOVE_DIRECTORY -> directories.removeDirectory(effect.getRemoveDirectory());
       case REPARENT -> directories.reparent(effect.getReparent());
       case INSERT_INODE -> inodes.insert(effect.getInsertInode());
-      case CHANGE_LINKS -> inodes.changeLinks(effect.getChangeLinks());
+      case CHANGE_LINKS -> inodes.changeLinks(effect.getChangeLinks(), !locks.isEnabled());
       case SET_XATTR -> inodes.setXattr(effect.getSetXattr());
       case REMOVE_XATTR -> inodes.removeXattr(effect.getRemoveXattr());
       case SET_ATTRIBUTES -> data.setAttributes(effect.getSetAttributes());

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -203,6 +204,7 @@ final class FileEffectApplier {
     InodeRowUpdater.clearCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
     inodes.advanceDataVersion(inode);
+if (commit.hasImportRecord()) { inode.getExtrasBuilder().setImported(commit.getImportRecord()); }
     Timestamp ctime =
         commit.hasChanged() ? InodeRowUpdater.later(inode.getCtime(), commit.getChanged()) : time;
     inodes.writeResized(inode, lengthBefore, ctime);
@@ -250,7 +252,10 @@ final class FileEffectApplier {
     if (replace.getReservation() != 0) {
       claimPreregistered(replace);
     }
-    chunks.putExtents(inode, replace.getIndex(), chunk, extents);
+    if (inode.getExtras().hasImported()
+ && ImportedExtents.visibleBytes(replace.getAfterList()) < ImportedExtents.visibleBytes(replace.getBeforeList())) {
+ inode.getExtrasBuilder().getImportedBuilder().setMaterialized(true); }
+chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.
     rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);

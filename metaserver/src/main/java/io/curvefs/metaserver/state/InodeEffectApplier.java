@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.slice.ImportedFiles;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.posix.Acl;
@@ -34,8 +35,15 @@ final class InodeEffectApplier {
     inodes.insert(insert.getInode());
   }
 
-  void changeLinks(ChangeLinks change) throws StalePlanException {
+  /**
+ * Applies the effect.
+ *
+ * @param isPrepared whether a transaction has already checked it. Its lock does not hold back writes, which are then ordered after the unlink.
+ */
+void changeLinks(ChangeLinks change, boolean isPrepared) throws StalePlanException {
     Inode.Builder inode = inodes.existing(change.getInode());
+if (change.hasIfImported() && !isPrepared && !ImportedFiles.hasRecord(inode, change.getIfImported())) {
+ throw StalePlanException.conflict("the imported file has changed"); }
     int links = inode.getNlink() + change.getDelta();
     if (inode.getNlink() == 0 || links < 0) {
       throw StalePlanException.conflict("no link left");

@@ -1,5 +1,8 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.slice.ImportedFiles;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.proto.ImportedContent;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
@@ -51,7 +54,8 @@ final class NewEntryEffects {
         shares |= chunk.getShared();
         allocated += VisibleExtents.of(chunk.getExtentsList()).allocated();
       }
-      for (Xattr xattr : entry.getXattrsList()) {
+      if (entry.hasImported()) { allocated = putImportedChunks(id, entry.getImported()); }
+for (Xattr xattr : entry.getXattrsList()) {
         rows.put(
             RowKeys.xattr(fileSystem, id, xattr.getName().toByteArray()),
             xattr.getValue().toByteArray());
@@ -68,7 +72,16 @@ final class NewEntryEffects {
     }
   }
 
-  private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
+  /** Returns the bytes that the chunks cover. */
+private long putImportedChunks(long id, ImportedContent content) {
+ long size = content.getObject().getSize();
+ for (int index = 0; index < ChunkLayout.chunkCount(size); index++) {
+  rows.put(RowKeys.chunk(fileSystem, id, index), ImportedFiles.chunk(content, index).toByteArray());
+ }
+ return size;
+}
+
+private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
     long version = InodeVersionCalculator.next(0, era);
     Inode.Builder inode =
         Inode.newBuilder()
@@ -96,6 +109,7 @@ final class NewEntryEffects {
               .setAcl(extras.getAcl())
               .setCapability(extras.getCapability()));
     }
+if (extras.hasImported()) { inode.getExtrasBuilder().setImported(extras.getImported()); }
     return inode;
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.proto.Extent;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -34,7 +35,10 @@ public final class PagedRowScanner {
   /** A page ends with the row that reaches this many extents, about 2 MiB. */
   static final int EXTENTS_MAX = 32_768;
 
-  private static final int INODES_MAX = 10_000;
+  /** An upper bound for the size of an extent that is not imported. */
+private static final int EXTENT_BYTES = 64;
+
+private static final int INODES_MAX = 10_000;
   private static final int SLICES_MAX = 5000;
 
   /** Kept small because chunk rows may be large. */
@@ -80,7 +84,7 @@ public final class PagedRowScanner {
             scan.getAfter(),
             CHUNKS_MAX,
             reply,
-            row -> chunk(row, scan.getSlice(), reply));
+            row -> chunk(row, scan, reply));
   }
 
   private static int garbage(RowView.Row row, long slice, ReadReply.Builder reply) {
@@ -91,9 +95,9 @@ public final class PagedRowScanner {
     return garbage.getSlicesCount();
   }
 
-  private int chunk(RowView.Row row, long slice, ReadReply.Builder reply) {
+  private int chunk(RowView.Row row, ScanChunks scan, ReadReply.Builder reply) {
     Chunk chunk = RowView.parse(row.value(), Chunk.parser());
-    if (slice == 0 || chunk.getExtentsList().stream().anyMatch(each -> each.getSlice() == slice)) {
+    if (matches(chunk, scan)) {
       long inode = RowKeys.inodeOf(row.key());
       int index = RowKeys.chunkIndexOf(row.key());
       reply.addScanned(
@@ -103,8 +107,19 @@ public final class PagedRowScanner {
               .setChunk(chunk)
               .setHolder(holder(inode, index, chunk)));
     }
-    return chunk.getExtentsCount() + chunk.getBlocksCount();
+    return weight(chunk);
   }
+
+private static boolean matches(Chunk chunk, ScanChunks scan) {
+ List<Extent> extents = chunk.getExtentsList();
+ return (scan.getSlice() == 0 || extents.stream().anyMatch(each -> each.getSlice() == scan.getSlice()))
+  && (scan.getSource() == 0 || extents.stream().anyMatch(each -> each.getImported().getSource() == scan.getSource()));
+}
+
+/** Returns how many extents a chunk counts as in a response. Imported extents count by their size, because they include a key. */
+public static int weight(Chunk chunk) {
+ return Math.max(chunk.getExtentsCount() + chunk.getBlocksCount(), chunk.getSerializedSize() / EXTENT_BYTES);
+}
 
   private ScannedChunk.Holder holder(long id, int index, Chunk chunk) {
     Inode inode = rows.get(RowKeys.inode(fileSystem, id), Inode.parser());

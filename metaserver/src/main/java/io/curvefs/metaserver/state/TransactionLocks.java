@@ -97,7 +97,10 @@ public final class TransactionLocks {
       return new LockCheck(true, transaction == null ? null : transaction.toByteArray());
     }
 
-    boolean isBlocked(RowView view, byte[] key) {
+    /** Returns false while a prepared transaction is being committed. */
+boolean isEnabled() { return enabled; }
+
+boolean isBlocked(RowView view, byte[] key) {
       byte[] holder = enabled ? view.get(RowKeys.lock(key)) : null;
       return holder != null && !Arrays.equals(holder, ownTransaction);
     }
