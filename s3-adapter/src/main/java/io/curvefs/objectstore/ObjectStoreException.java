@@ -13,6 +13,10 @@ public final class ObjectStoreException extends IOException {
   public enum Kind {
     /** No object has this key. */
     NOT_FOUND,
+    /** The object is no longer the version that was requested from a {@link SourceBucket}. */
+    CHANGED,
+    /** The object is in an archive storage class and must be restored before it can be read. */
+    ARCHIVED,
     /** The bucket does not exist. */
     NO_SUCH_BUCKET,
     /** Credentials are missing or wrong, or do not permit the operation. */

@@ -1,5 +1,6 @@
 package io.curvefs.objectstore;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.Objects;
@@ -39,6 +40,10 @@ public final class ObjectStoreMetrics {
 
   /** The {@link System#nanoTime} at which the current outage began; null if there is none. */
   private volatile @Nullable Long outageStartNanos;
+
+  /** Can exceed 1, because a file system's sources share the counters of its own bucket. */
+  @GuardedBy("this")
+  private int storesInOutage;
 
   public ObjectStoreMetrics() {
     for (Verb verb : Verb.values()) {
@@ -101,14 +106,18 @@ public final class ObjectStoreMetrics {
    *
    * @param sinceNanos the start of the outage, from {@link System#nanoTime}
    */
-  public void outageBegan(long sinceNanos) {
-    outageStartNanos = sinceNanos;
+  public synchronized void outageBegan(long sinceNanos) {
+    if (storesInOutage++ == 0) {
+      outageStartNanos = sinceNanos;
+    }
     outages.increment();
   }
 
   /** Records that the store is responding again. */
-  public void outageEnded() {
-    outageStartNanos = null;
+  public synchronized void outageEnded() {
+    if (--storesInOutage == 0) {
+      outageStartNanos = null;
+    }
   }
 
   /** Returns the number of outages so far. */

@@ -16,6 +16,14 @@ public sealed interface S3Credentials {
     return new StaticKeys(accessKey, secretKey);
   }
 
+  /** No credentials: requests are not signed, which public buckets accept. */
+  static S3Credentials anonymous() {
+    return new Anonymous();
+  }
+
+  /** No credentials. */
+  record Anonymous() implements S3Credentials {}
+
   /** The default chain of the AWS tools. */
   record DefaultChain() implements S3Credentials {}
 

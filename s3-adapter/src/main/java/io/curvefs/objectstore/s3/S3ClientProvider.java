@@ -10,6 +10,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
@@ -140,8 +141,12 @@ final class S3ClientProvider {
 
     @Override
     public AwsCredentials resolveCredentials() {
-      return locationSupplier.get().credentials() instanceof S3Credentials.StaticKeys keys
-          ? AwsBasicCredentials.create(keys.accessKey(), keys.secretKey())
+      S3Credentials configured = locationSupplier.get().credentials();
+      if (configured instanceof S3Credentials.StaticKeys keys) {
+        return AwsBasicCredentials.create(keys.accessKey(), keys.secretKey());
+      }
+      return configured instanceof S3Credentials.Anonymous
+          ? AnonymousCredentialsProvider.create().resolveCredentials()
           : chain().resolveCredentials();
     }
 

@@ -28,6 +28,9 @@ final class S3FailureClassifier {
   private static final Set<String> TOKEN_CODES =
       Set.of("ExpiredToken", "InvalidToken", "TokenRefreshRequired");
 
+  /** The error code for reading an archived object, which AWS returns with status 403. */
+  private static final String ARCHIVED_CODE = "InvalidObjectState";
+
   /** Settings that each name a credential provider. */
   private static final List<SdkSystemSetting> CREDENTIAL_SOURCES =
       List.of(
@@ -107,6 +110,12 @@ final class S3FailureClassifier {
     return response != null && VIRTUAL_HOST_CODES.contains(code(response));
   }
 
+  /** Whether a version is gone, or may not be requested by its id. */
+  static boolean isVersionUnavailable(AwsServiceException response) {
+    return response.statusCode() == 404
+        || (response.statusCode() == 403 && !code(response).equals(ARCHIVED_CODE));
+  }
+
   /** Whether a body arrived completely but was wrong. */
   static boolean isCompleteDamage(ObjectStoreException failure) {
     DamagedBodyException damage = find(failure, DamagedBodyException.class);
@@ -142,6 +151,20 @@ final class S3FailureClassifier {
           Kind.REJECTED,
           "%s: the proxy requires authentication: set http_proxy=http://USER:PASSWORD@HOST:PORT"
               .formatted(describeEndpoint()),
+          response);
+    }
+    if (code.equals(ARCHIVED_CODE)) {
+      return new ObjectStoreException(
+          Kind.ARCHIVED,
+          "%s failed: the object in bucket '%s' is archived: restore it, then read it again"
+              .formatted(operation, location().bucket()),
+          response);
+    }
+    if (status == 412) {
+      return new ObjectStoreException(
+          Kind.CHANGED,
+          "%s failed: the object in bucket '%s' has changed"
+              .formatted(operation, location().bucket()),
           response);
     }
     if (status == 401 || status == 403 || TOKEN_CODES.contains(code)) {

@@ -1,28 +1,61 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectVersion;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Reads the body of one GET into the caller's buffers and verifies that it is exactly the requested
  * range. May run several times for one call, each time from the first byte.
+ *
+ * @param imported the expected version of an imported object; null for our own immutable objects,
+ *     which have a checksum instead
  */
 record S3GetBodyReader(
-    int objectLength, int offset, int length, List<ByteBuffer> into, ObjectStoreMetrics metrics) {
+    long objectLength,
+    long offset,
+    int length,
+    List<ByteBuffer> into,
+    @Nullable ObjectVersion imported,
+    ObjectStoreMetrics metrics) {
 
-  boolean whole() {
+  S3GetBodyReader {
+    Objects.checkFromIndexSize(offset, length, objectLength);
+    long room = into.stream().mapToLong(ByteBuffer::remaining).sum();
+    if (length < 1 || room != length) {
+      throw new IllegalArgumentException("buffers of " + room + " bytes for a range of " + length);
+    }
+  }
+
+  private boolean whole() {
     return length == objectLength;
   }
 
-  /** The value of the Range header. */
-  String range() {
-    return "bytes=" + offset + "-" + lastByte();
+  private boolean verifiesChecksum() {
+    return whole() && imported == null;
+  }
+
+  /** Returns the headers that select the range and the version, in a new map. */
+  SortedMap<String, String> requestHeaders() {
+    SortedMap<String, String> headers = new TreeMap<>();
+    if (!whole()) {
+      headers.put("range", "bytes=" + offset + "-" + lastByte());
+    }
+    if (imported != null) {
+      headers.put("if-match", '"' + imported.etag() + '"');
+    }
+    return headers;
   }
 
   /**
@@ -32,6 +65,9 @@ record S3GetBodyReader(
    * @throws DamagedBodyException if the body does not match the request
    */
   int read(S3HttpResponse response) throws IOException {
+    if (imported != null) {
+      requireVersion(imported, response.header("etag"));
+    }
     requireExpected(response);
     CRC32C crc = new CRC32C();
     try {
@@ -42,10 +78,27 @@ record S3GetBodyReader(
     } catch (EOFException e) {
       throw new DamagedBodyException("its body ends early", e);
     }
-    if (whole()) {
+    if (verifiesChecksum()) {
       requireSame(response.header(BodyChecksum.HEADER), crc);
     }
     return length;
+  }
+
+  /** Checks the response's ETag, because some stores and proxies ignore If-Match. */
+  private static void requireVersion(ObjectVersion expected, @Nullable String etag)
+      throws ObjectStoreException {
+    if (etag == null) {
+      throw new ObjectStoreException(
+          Kind.REJECTED,
+          "reading '%s' failed: the response has no ETag, so the object's version cannot be verified"
+              .formatted(expected.key()));
+    }
+    if (!expected.hasEtag(etag)) {
+      throw new ObjectStoreException(
+          Kind.CHANGED,
+          "reading '%s' failed: the object has changed (ETag %s instead of \"%s\")"
+              .formatted(expected.key(), etag, expected.etag()));
+    }
   }
 
   private void requireExpected(S3HttpResponse response) throws IOException {
@@ -71,7 +124,7 @@ record S3GetBodyReader(
         }
         metrics.received(count);
       }
-      if (whole()) {
+      if (verifiesChecksum()) {
         crc.update(targets[at].flip());
       }
     }
@@ -84,7 +137,7 @@ record S3GetBodyReader(
     }
   }
 
-  private int lastByte() {
+  private long lastByte() {
     return offset + length - 1;
   }
 }

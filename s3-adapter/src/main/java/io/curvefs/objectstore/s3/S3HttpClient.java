@@ -1,5 +1,6 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
 import java.io.IOException;
@@ -137,8 +138,15 @@ final class S3HttpClient {
     }
   }
 
-  /** Reads an object or a part of it. A straggler is re-issued once, on a new connection. */
-  void get(String key, S3GetBodyReader reader, Duration timeLeft) throws IOException {
+  /**
+   * Reads an object or a part of it. A straggler is re-issued once, on a new connection.
+   *
+   * @param versionId empty for the current object
+   * @return the number of bytes read
+   */
+  int get(String key, String versionId, S3GetBodyReader reader, Duration timeLeft)
+      throws IOException {
+    String query = versionId.isEmpty() ? "" : "versionId=" + BucketUrl.encoded(versionId, false);
     long deadline = System.nanoTime() + timeLeft.toNanos();
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
@@ -150,30 +158,40 @@ final class S3HttpClient {
       throw new IOException(e);
     }
     try {
-      sendGet(key, reader, false, timeLeft);
+      return sendGet(key, query, reader, false, timeLeft);
     } catch (SlowGetAborter.AbortedException e) {
       metrics.countReissuedGet();
-      sendGet(key, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
+      return sendGet(key, query, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
     } finally {
       reads.release();
     }
   }
 
-  private void sendGet(String key, S3GetBodyReader reader, boolean reissued, Duration timeLeft)
+  private int sendGet(
+      String key, String query, S3GetBodyReader reader, boolean reissued, Duration timeLeft)
       throws IOException {
     Request request =
         new Request(
             Verb.GET,
             bucket.pathOf(key),
-            "",
-            new TreeMap<>(),
+            query,
+            reader.requestHeaders(),
             List.of(),
             reader.length(),
             reissued);
-    if (!reader.whole()) {
-      request.headers.put("range", reader.range());
+    try {
+      return send(request, 0, false, timeLeft, reader::read);
+    } catch (AwsServiceException e) {
+      if (reader.imported() != null
+          && e.statusCode() == HttpStatus.SC_REQUESTED_RANGE_NOT_SATISFIABLE) {
+        // The store checks the range before If-Match, or ignores If-Match.
+        throw new ObjectStoreException(
+            ObjectStoreException.Kind.CHANGED,
+            "reading '" + key + "' failed: the object was replaced by a shorter one",
+            e);
+      }
+      throw e;
     }
-    send(request, 0, false, timeLeft, reader::read);
   }
 
   /** Aborts overdue GETs. Must be called frequently. */
@@ -257,7 +275,8 @@ final class S3HttpClient {
       throw error;
     } catch (IOException e) {
       IOException cause = wire.cause(e);
-      if (!(cause instanceof SlowGetAborter.AbortedException)) {
+      if (!(cause instanceof SlowGetAborter.AbortedException
+          || cause instanceof ObjectStoreException)) {
         connections.failed(wire);
       }
       throw cause;

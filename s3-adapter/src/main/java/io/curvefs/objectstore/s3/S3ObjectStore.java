@@ -10,7 +10,6 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
-import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -46,7 +45,7 @@ public final class S3ObjectStore implements ObjectStore {
   /** Short enough to find a straggler soon after it is overdue. */
   private static final int CHECK_MILLIS_MAX = 200;
 
-  private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
+  private final ObjectStoreMetrics metrics;
   private final S3ConnectionLimits limits;
   private final ExecutorService threads = Executors.newCachedThreadPool(task -> named(task, "s3"));
   private final ScheduledExecutorService timer =
@@ -55,7 +54,11 @@ public final class S3ObjectStore implements ObjectStore {
   private final S3CallExecutor calls;
   private final BatchDeleter batchDelete;
 
-  private S3ObjectStore(Supplier<S3Location> locationSupplier, S3ConnectionLimits limits) {
+  S3ObjectStore(
+      Supplier<S3Location> locationSupplier,
+      S3ConnectionLimits limits,
+      ObjectStoreMetrics metrics) {
+    this.metrics = metrics;
     this.limits = limits;
     this.clients = new S3ClientProvider(locationSupplier, limits, metrics);
     S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
@@ -93,7 +96,7 @@ public final class S3ObjectStore implements ObjectStore {
    */
   public static S3ObjectStore open(
       Supplier<S3Location> locationSupplier, S3ConnectionLimits limits) {
-    return new S3ObjectStore(locationSupplier, limits);
+    return new S3ObjectStore(locationSupplier, limits, new ObjectStoreMetrics());
   }
 
   /**
@@ -142,18 +145,23 @@ public final class S3ObjectStore implements ObjectStore {
   @Override
   public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
       throws ObjectStoreException {
-    Objects.checkFromIndexSize(offset, length, objectLength);
-    long room = into.stream().mapToLong(ByteBuffer::remaining).sum();
-    if (length < 1 || room != length) {
-      throw new IllegalArgumentException("buffers of " + room + " bytes for a range of " + length);
-    }
-    S3GetBodyReader reader = new S3GetBodyReader(objectLength, offset, length, into, metrics);
-    calls.read(
-        "reading '" + key + "'",
-        timeLeft -> {
-          clients.current().objects().get(key, reader, timeLeft);
-          return key;
-        });
+    S3GetBodyReader reader = new S3GetBodyReader(objectLength, offset, length, into, null, metrics);
+    read(key, (http, timeLeft) -> http.get(key, "", reader, timeLeft));
+  }
+
+  /** One attempt of a call, with the client for the bucket's current location. */
+  interface HttpCall<T> {
+    T run(S3HttpClient http, Duration timeLeft) throws IOException;
+  }
+
+  /** Runs a GET with retries; see {@link S3CallExecutor#read}. */
+  void read(String key, HttpCall<Integer> get) throws ObjectStoreException {
+    calls.read("reading '" + key + "'", timeLeft -> get.run(clients.current().objects(), timeLeft));
+  }
+
+  /** Runs any other call with retries; see {@link S3CallExecutor#run}. */
+  <T> T call(String operation, HttpCall<T> call) throws ObjectStoreException {
+    return calls.run(operation, timeLeft -> call.run(clients.current().objects(), timeLeft));
   }
 
   @Override
@@ -174,8 +182,7 @@ public final class S3ObjectStore implements ObjectStore {
     }
     String doing = "listing '" + prefix + "'";
     for (int i = 0; i < EMPTY_PAGES_MAX; i++) {
-      ListObjectsResult page =
-          calls.run(doing, timeLeft -> clients.current().objects().list(query, timeLeft));
+      ListObjectsResult page = call(doing, (http, timeLeft) -> http.list(query, timeLeft));
       if (!page.more() || !page.objects().isEmpty()) {
         return new ObjectListPage(page.objects(), page.more());
       }

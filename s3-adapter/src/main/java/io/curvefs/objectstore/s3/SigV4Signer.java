@@ -49,7 +49,7 @@ final class SigV4Signer {
   }
 
   /**
-   * Adds the signature and the headers that it requires.
+   * Adds the signature and the headers that it requires. Adds nothing for anonymous credentials.
    *
    * @param path the URL-encoded path
    * @param query the URL-encoded query, sorted by parameter name
@@ -64,6 +64,9 @@ final class SigV4Signer {
       String query,
       SortedMap<String, String> headers,
       String payloadHash) {
+    if (credentials.accessKeyId() == null) {
+      return;
+    }
     String time = TIME.format(now);
     headers.put("x-amz-date", time);
     headers.put("x-amz-content-sha256", payloadHash);

@@ -1,0 +1,78 @@
+package io.curvefs.objectstore.s3;
+
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.SourceBucket;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Supplier;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
+
+/** A bucket of an S3 service from which files are imported. Thread-safe. */
+public final class S3SourceBucket implements SourceBucket {
+  private final S3ObjectStore store;
+
+  private S3SourceBucket(S3ObjectStore store) {
+    this.store = store;
+  }
+
+  /** Opens a bucket without any network access. */
+  public static S3SourceBucket open(S3Location location, S3ConnectionLimits limits) {
+    return open(() -> location, limits, new ObjectStoreMetrics());
+  }
+
+  /**
+   * Opens a bucket whose location or credentials may change while it is in use.
+   *
+   * @param location queried several times per request
+   * @param metrics may be shared with other buckets
+   */
+  public static S3SourceBucket open(
+      Supplier<S3Location> location, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
+    return new S3SourceBucket(new S3ObjectStore(location, limits, metrics));
+  }
+
+  @Override
+  public void read(ObjectVersion object, long offset, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    int length = Math.toIntExact(into.stream().mapToLong(ByteBuffer::remaining).sum());
+    S3GetBodyReader reader =
+        new S3GetBodyReader(object.bytes(), offset, length, into, object, metrics());
+    store.read(object.key(), (http, timeLeft) -> get(http, object, reader, timeLeft));
+  }
+
+  /**
+   * Requests the version by its id, and otherwise the current object if it has the same ETag.
+   * Reading by id needs a permission of its own, and a version may expire after the same content
+   * was uploaded again.
+   */
+  private static int get(
+      S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, Duration timeLeft)
+      throws IOException {
+    long deadline = System.nanoTime() + timeLeft.toNanos();
+    if (!object.versionId().isEmpty()) {
+      try {
+        return http.get(object.key(), object.versionId(), reader, timeLeft);
+      } catch (AwsServiceException e) {
+        if (!S3FailureClassifier.isVersionUnavailable(e)) {
+          throw e;
+        }
+      }
+    }
+    return http.get(object.key(), "", reader, Duration.ofNanos(deadline - System.nanoTime()));
+  }
+
+  @Override
+  public ObjectStoreMetrics metrics() {
+    return store.metrics();
+  }
+
+  @Override
+  public void close() {
+    store.close();
+  }
+}
