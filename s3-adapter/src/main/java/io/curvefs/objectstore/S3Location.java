@@ -1,5 +1,6 @@
 package io.curvefs.objectstore;
 
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.net.URI;
 import java.net.URISyntaxException;
@@ -129,5 +130,14 @@ public record S3Location(
         config.getRegion(),
         credentials,
         config.getVirtualHost());
+  }
+
+  /** Returns the location of an import source's bucket. */
+  public static S3Location of(ImportSource source) {
+    S3Location store = of(source.getStore());
+    return source.getAnonymous()
+        ? new S3Location(
+            store.bucket, store.endpoint, store.region, S3Credentials.anonymous(), store.virtualHost)
+        : store;
   }
 }

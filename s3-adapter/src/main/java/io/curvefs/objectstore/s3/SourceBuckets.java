@@ -1,0 +1,147 @@
+package io.curvefs.objectstore.s3;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.SourceBucket;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ImportedObject;
+import io.curvefs.slice.ImportSources;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
+
+/**
+ * Reads imported objects from the sources of one file system. A source's bucket is opened on first
+ * use, and each request uses the source's current credentials. Thread-safe.
+ */
+public final class SourceBuckets implements AutoCloseable {
+  private final Supplier<FileSystem> fileSystem;
+  private final S3ConnectionLimits limits;
+  private final ObjectStoreMetrics metrics;
+
+  /** By source id. Entries are added under this object's lock. */
+  private final Map<Integer, SourceBucket> buckets = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  /**
+   * Creates the buckets without any network access.
+   *
+   * @param fileSystem supplies the latest known description; queried several times per request
+   * @param limits apply to each source separately
+   * @param metrics counts the requests to all sources
+   */
+  public SourceBuckets(
+      Supplier<FileSystem> fileSystem, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
+    this.fileSystem = fileSystem;
+    this.limits = limits;
+    this.metrics = metrics;
+  }
+
+  /** Creates the buckets for a command, which does not follow changes to the sources. */
+  public static SourceBuckets of(FileSystem fileSystem, S3ConnectionLimits limits) {
+    return new SourceBuckets(() -> fileSystem, limits, new ObjectStoreMetrics());
+  }
+
+  /**
+   * Reads a range of an imported slice; see {@link SourceBucket#read}.
+   *
+   * @param sliceOffset relative to the object's {@code offset}
+   * @throws ObjectStoreException also {@code REJECTED}, if the source is not registered
+   */
+  public void read(ImportedObject object, int sliceOffset, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    ImportSource source = sourceOf(object);
+    bucket(source).read(version(source, object), object.getOffset() + sliceOffset, into);
+  }
+
+  /** Checks that an imported object can still be read; see {@link SourceBucket#verify}. */
+  public void verify(ImportedObject object) throws ObjectStoreException {
+    ImportSource source = sourceOf(object);
+    bucket(source).verify(version(source, object));
+  }
+
+  private ImportSource sourceOf(ImportedObject object) throws ObjectStoreException {
+    FileSystem known = fileSystem.get();
+    return ImportSources.find(known, object.getSource())
+        .orElseThrow(
+            () ->
+                new ObjectStoreException(
+                    Kind.REJECTED,
+                    ("the source of imported object '%s' is not registered: see `curvefs source list"
+                            + " %s`, and register it again with `curvefs source set`")
+                        .formatted(object.getKey(), known.getName())));
+  }
+
+  private static ObjectVersion version(ImportSource source, ImportedObject object)
+      throws ObjectStoreException {
+    try {
+      return new ObjectVersion(
+          ImportSources.fullKey(source, object),
+          object.getSize(),
+          object.getEtag(),
+          object.getVersionId());
+    } catch (IllegalArgumentException e) {
+      throw new ObjectStoreException(Kind.REJECTED, String.valueOf(e.getMessage()), e);
+    }
+  }
+
+  private SourceBucket bucket(ImportSource source) throws ObjectStoreException {
+    SourceBucket bucket = buckets.get(source.getId());
+    return bucket != null ? bucket : open(source);
+  }
+
+  private synchronized SourceBucket open(ImportSource source) throws ObjectStoreException {
+    if (closed) {
+      throw new ObjectStoreException(
+          Kind.REJECTED, "reading " + ImportSources.url(source) + " failed: the store is closed");
+    }
+    return buckets.computeIfAbsent(
+        source.getId(), id -> S3SourceBucket.open(new CurrentLocation(source), limits, metrics));
+  }
+
+  /** The location of one source. Keeps the last one if the source is removed during a request. */
+  private final class CurrentLocation implements Supplier<S3Location> {
+    private record Resolved(FileSystem from, S3Location location) {}
+
+    private final int id;
+    private volatile Resolved last;
+
+    CurrentLocation(ImportSource source) {
+      this.id = source.getId();
+      this.last = new Resolved(FileSystem.getDefaultInstance(), S3Location.of(source));
+    }
+
+    @Override
+    @SuppressWarnings("ReferenceEquality") // a changed description is a new message
+    public S3Location get() {
+      FileSystem current = fileSystem.get();
+      Resolved known = last;
+      if (known.from != current) {
+        known =
+            new Resolved(
+                current,
+                ImportSources.find(current, id).map(S3Location::of).orElse(known.location));
+        last = known;
+      }
+      return known.location;
+    }
+  }
+
+  /** Closes all buckets. Idempotent. */
+  @Override
+  public void close() {
+    synchronized (this) {
+      closed = true;
+    }
+    buckets.values().forEach(SourceBucket::close);
+  }
+}
