@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.cli.source.SourceCommand;
 import io.curvefs.cli.backup.BackupCommand;
 import io.curvefs.cli.backup.RestoreCommand;
 import io.curvefs.cli.bench.BenchCommand;
@@ -48,6 +49,7 @@ import picocli.CommandLine.Command;
       VolumeCommand.class,
       TrashCommand.class,
       QuotaCommand.class,
+      SourceCommand.class,
       CopyCommand.class,
       CloneCommand.class,
       RemoveCommand.class,

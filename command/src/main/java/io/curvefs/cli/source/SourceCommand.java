@@ -1,0 +1,199 @@
+package io.curvefs.cli.source;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.Routing;
+import io.curvefs.slice.ImportSources;
+import java.io.IOException;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Manages the buckets and prefixes from which a file system has imported files. */
+@Command(
+    name = "source",
+    description = {
+      "Manage the sources of imported files, and their credentials.",
+      "A source is a prefix in a bucket. 'curvefs import' registers it."
+    },
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {
+      SourceCommand.SourceListCommand.class,
+      SourceCommand.SourceSetCommand.class,
+      SourceCommand.SourceRemoveCommand.class
+    })
+public final class SourceCommand {
+  private static final String URL_LABEL = "s3://BUCKET/PREFIX";
+
+  private static final String URL_HELP = "The source, as 'curvefs source list' shows it.";
+
+  private static String describe(ImportSource source) {
+    return TerminalEscaper.escape(ImportSources.url(source))
+        + " at "
+        + S3Location.of(source).display();
+  }
+
+  @Command(name = "list", description = "List a file system's sources. Never shows their keys.")
+  static final class SourceListCommand extends FileSystemArgumentCommand {
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      List<ImportSource> sources;
+      try (AdminClient client = connect()) {
+        sources =
+            client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem().getSourcesList()
+                .stream()
+                .sorted(Comparator.comparing(ImportSources::url))
+                .toList();
+      }
+      if (json) {
+        JsonOutput.print(sources.stream().map(SourceListCommand::toJson).toList());
+        return 0;
+      }
+      TextTable table = new TextTable("SOURCE", "ENDPOINT", "CREDENTIALS", "ID");
+      for (ImportSource source : sources) {
+        table.row(
+            ImportSources.url(source),
+            S3Location.of(source).display(),
+            credentials(source),
+            source.getId());
+      }
+      System.out.print(table);
+      return 0;
+    }
+
+    private static JsonObject toJson(ImportSource source) {
+      return new JsonObject()
+          .with("id", source.getId())
+          .with("url", ImportSources.url(source))
+          .with("bucket", source.getStore().getBucket())
+          .with("prefix", source.getPrefix())
+          .with("endpoint", source.getStore().getEndpoint())
+          .with("region", source.getStore().getRegion())
+          .with("credentials", credentials(source))
+          .with("created", TimeFormat.instant(source.getCreated()).toString());
+    }
+
+    private static String credentials(ImportSource source) {
+      if (source.getAnonymous()) {
+        return "anonymous";
+      }
+      if (source.getInheritsKeys()) {
+        return "inherited";
+      }
+      return source.getStore().getAccessKey().isEmpty() ? "chain" : "keys";
+    }
+  }
+
+  @Command(
+      name = "set",
+      description = {
+        "Replace the credentials of a source, or register a source.",
+        "The source is listed with the new credentials first. Mounts use them within seconds."
+      })
+  static final class SourceSetCommand extends FileSystemArgumentCommand {
+    @Parameters(index = "1", paramLabel = URL_LABEL, description = URL_HELP)
+    private String url;
+
+    @Mixin private SourceAccessOptions access;
+
+    @Override
+    public Integer call() throws IOException {
+      S3Prefix typed = S3Prefix.parse(url);
+      try (AdminClient client = connect()) {
+        Routing latest = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
+        ImportSource source = access.resolve(latest, typed);
+        ImportSource registered =
+            ImportSources.covering(
+                    latest.getFileSystem(),
+                    source.getStore().getEndpoint(),
+                    typed.bucket(),
+                    typed.prefix())
+                .orElse(null);
+        if (registered != null && !registered.getPrefix().equals(typed.prefix())) {
+          throw new IOException(
+              "%s is part of the source %s: name that one"
+                  .formatted(typed, ImportSources.url(registered)));
+        }
+        ImportSource stored = SourceRegistryClient.put(client, name, source);
+        if (registered == null) {
+          System.out.println("registered " + describe(stored) + " as a new source");
+        } else if (stored.equals(registered)) {
+          System.out.println(describe(stored) + " is unchanged, and can be listed");
+        } else {
+          System.out.println("updated " + describe(stored) + "; mounts switch within seconds");
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(
+      name = "remove",
+      description = {
+        "Remove a source that no file refers to, and its credentials.",
+        "Reads the chunk metadata of all files. The objects in the source are not touched."
+      })
+  static final class SourceRemoveCommand extends FileSystemArgumentCommand {
+    @Parameters(index = "1", paramLabel = URL_LABEL, description = URL_HELP)
+    private String url;
+
+    @Option(
+        names = "--endpoint",
+        paramLabel = "URL",
+        description = "S3 endpoint of the source, if it is registered at several; '' for AWS.")
+    private @Nullable String endpoint;
+
+    @Override
+    public Integer call() throws IOException {
+      S3Prefix typed = S3Prefix.parse(url);
+      try (AdminClient client = connect();
+          ProgressLine progress = new ProgressLine()) {
+        FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+        ImportSource source = find(fileSystem, typed);
+        SourceRegistryClient.remove(
+            client, fileSystem, source, rows -> progress.show("checked " + rows + " chunks"));
+        progress.clear();
+        System.out.println("removed the source " + describe(source));
+      }
+      return 0;
+    }
+
+    private ImportSource find(FileSystem fileSystem, S3Prefix typed) throws IOException {
+      String service = endpoint;
+      List<ImportSource> found =
+          fileSystem.getSourcesList().stream()
+              .filter(source -> ImportSources.url(source).equals(typed.toString()))
+              .filter(
+                  source ->
+                      service == null
+                          || ImportSources.isSameEndpoint(service, source.getStore().getEndpoint()))
+              .toList();
+      if (found.isEmpty()) {
+        throw new IOException(
+            "'%s' has no source %s: see 'curvefs source list %s'".formatted(name, typed, name));
+      }
+      if (found.size() > 1) {
+        throw SourceRegistryClient.ambiguous(typed);
+      }
+      return found.get(0);
+    }
+  }
+}

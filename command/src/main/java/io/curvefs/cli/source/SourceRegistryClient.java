@@ -1,0 +1,108 @@
+package io.curvefs.cli.source;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.PutSourceRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.RemoveSourceRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import io.curvefs.slice.ImportSources;
+import java.io.IOException;
+import java.util.TreeSet;
+import java.util.function.LongConsumer;
+
+/** Registers and removes the import sources of a file system. Changes need a write token. */
+public final class SourceRegistryClient {
+  private SourceRegistryClient() {}
+
+  /** Rejects a file system that cannot have imported files, with the reason. */
+  public static void requireSupport(Routing latest) throws IOException {
+    String failure = "cannot import into '" + latest.getFileSystem().getName() + "': ";
+    if (latest.getFileSystem().hasVolumeStorage()) {
+      throw new IOException(failure + ImportSources.NOT_ON_VOLUMES);
+    }
+    if (!latest.getImports()) {
+      throw new IOException(
+          failure + "some metaservers run an older version: upgrade all of them first");
+    }
+  }
+
+  /**
+   * Registers a source, or replaces how it is accessed. Idempotent.
+   *
+   * @return the source as stored, with its id and nonce
+   */
+  @CanIgnoreReturnValue
+  public static ImportSource put(AdminClient client, String fileSystem, ImportSource source)
+      throws IOException {
+    PutSourceRequest.Builder put =
+        PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source);
+    return client
+        .callCoordinatorIfSupported(
+            CoordinateRequest.newBuilder().setPutSource(put), "upgrade them to import files")
+        .getSource();
+  }
+
+  /**
+   * Removes a source, after reading all chunks of the file system to check that none refers to it.
+   *
+   * @param fileSystem from {@link AdminClient#route}
+   * @param progress receives the number of chunks read so far
+   */
+  static void remove(
+      AdminClient client, FileSystem fileSystem, ImportSource source, LongConsumer progress)
+      throws IOException {
+    long rows = 0;
+    for (int group : new TreeSet<>(fileSystem.getPartitionGroupsList())) {
+      ScanChunks.Builder scan = ScanChunks.newBuilder().setSource(source.getId());
+      do {
+        ReadRequest.Builder read = ReadRequest.newBuilder().setScanChunks(scan);
+        ReadReply page =
+            AdminClient.await(client.read(group, fileSystem, read, CommandTimeouts.LONG));
+        for (ScannedChunk chunk : page.getScannedList()) {
+          requireUnused(fileSystem, source, chunk);
+        }
+        rows += page.getRowsScanned();
+        progress.accept(rows);
+        scan.setAfter(page.getScanAfter());
+      } while (!scan.getAfter().isEmpty());
+    }
+    RemoveSourceRequest.Builder remove =
+        RemoveSourceRequest.newBuilder()
+            .setFileSystem(fileSystem.getName())
+            .setSource(source.getId());
+    client.callCoordinator(
+        CoordinateRequest.newBuilder().setRemoveSource(remove), CommandTimeouts.SHORT_TIMEOUT);
+  }
+
+  private static void requireUnused(FileSystem fileSystem, ImportSource source, ScannedChunk chunk)
+      throws IOException {
+    String remedy =
+        switch (chunk.getHolder()) {
+          case NOBODY -> "";
+          case TRASHED -> "it is in the trash; purge it with 'curvefs trash'";
+          case ORPHAN -> "it is deleted, but may still be open; try again after it is closed";
+          case NAMED, UNRECOGNIZED ->
+              "delete the imported files, or copy them with 'curvefs compact --materialize'";
+        };
+    if (!remedy.isEmpty()) {
+      throw new IOException(
+          "inode %d of '%s' still refers to %s: %s"
+              .formatted(
+                  chunk.getInode(), fileSystem.getName(), ImportSources.url(source), remedy));
+    }
+  }
+
+  static IllegalArgumentException ambiguous(S3Prefix url) {
+    return new IllegalArgumentException(
+        url + " is registered at several endpoints: choose one with --endpoint");
+  }
+}
