@@ -88,7 +88,7 @@ public final class SourceRegistryClient {
     String remedy =
         switch (chunk.getHolder()) {
           case NOBODY -> "";
-          case TRASHED -> "it is in the trash; purge it with 'curvefs trash'";
+          case TRASHED -> "it is in the trash; see 'curvefs trash empty'";
           case ORPHAN -> "it is deleted, but may still be open; try again after it is closed";
           case NAMED, UNRECOGNIZED ->
               "delete the imported files, or copy them with 'curvefs compact --materialize'";

@@ -108,9 +108,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 2;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 3;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 2")
+        .hasMessageContaining("night.backup is a backup in format 3")
         .hasMessageContaining("newer one");
   }
 }
