@@ -17,9 +17,10 @@ public final class ImportSources {
   public static final int PER_FILE_SYSTEM_MAX = 1024;
 
   /** Why a file system on volumes rejects an import. */
-public static final String NOT_ON_VOLUMES = "its data is on volumes, and imported files need a file system in a bucket: create one with 'curvefs fs create --bucket', or download the objects and use 'curvefs copy'";
+  public static final String NOT_ON_VOLUMES =
+      "its data is on volumes, and imported files need a file system in a bucket: create one with 'curvefs fs create --bucket', or download the objects and use 'curvefs copy'";
 
-private static final Pattern ENDPOINT = Pattern.compile("(?i)(https?)://([^/]+)(.*?)/*");
+  private static final Pattern ENDPOINT = Pattern.compile("(?i)(https?)://([^/]+)(.*?)/*");
 
   /** Bucket names are unique across these endpoints. */
   private static final Pattern AWS =
@@ -55,15 +56,16 @@ private static final Pattern ENDPOINT = Pattern.compile("(?i)(https?)://([^/]+)(
   }
 
   public static boolean isSameEndpoint(String one, String other) {
- return normalizeEndpoint(one).equals(normalizeEndpoint(other));
-}
+    return normalizeEndpoint(one).equals(normalizeEndpoint(other));
+  }
 
-/** Whether two sources have the same endpoint, bucket and prefix. */
-public static boolean haveSameLocation(ImportSource one, ImportSource other) {
- return url(one).equals(url(other)) && isSameEndpoint(one.getStore().getEndpoint(), other.getStore().getEndpoint());
-}
+  /** Whether two sources have the same endpoint, bucket and prefix. */
+  public static boolean haveSameLocation(ImportSource one, ImportSource other) {
+    return url(one).equals(url(other))
+        && isSameEndpoint(one.getStore().getEndpoint(), other.getStore().getEndpoint());
+  }
 
-public static Optional<ImportSource> find(FileSystem fileSystem, int id) {
+  public static Optional<ImportSource> find(FileSystem fileSystem, int id) {
     return fileSystem.getSourcesList().stream().filter(one -> one.getId() == id).findFirst();
   }
 
@@ -85,7 +87,7 @@ public static Optional<ImportSource> find(FileSystem fileSystem, int id) {
 
   private static Stream<ImportSource> inBucket(
       FileSystem fileSystem, String endpoint, String bucket) {
-    
+
     return fileSystem.getSourcesList().stream()
         .filter(source -> source.getStore().getBucket().equals(bucket))
         .filter(source -> isSameEndpoint(source.getStore().getEndpoint(), endpoint));

@@ -23,8 +23,10 @@ public final class ImportedExtents {
    * @param extents all extents of the chunk, oldest first
    */
   public static List<Extent> underlay(List<Extent> extents) {
-    if (extents.stream().noneMatch(Extent::hasImported)) { return List.of(); }
-List<Extent> visible = VisibleExtents.of(extents).flattened();
+    if (extents.stream().noneMatch(Extent::hasImported)) {
+      return List.of();
+    }
+    List<Extent> visible = VisibleExtents.of(extents).flattened();
     Set<Long> slices = new HashSet<>();
     visible.stream().filter(Extent::hasImported).forEach(piece -> slices.add(piece.getSlice()));
     List<Extent> underlay = new ArrayList<>();
@@ -37,11 +39,14 @@ List<Extent> visible = VisibleExtents.of(extents).flattened();
   }
 
   /** Returns how many bytes of a chunk are read from import sources. */
-public static long visibleBytes(List<Extent> extents) {
- return VisibleExtents.of(extents).flattened().stream().filter(Extent::hasImported).mapToLong(Extent::getLength).sum();
-}
+  public static long visibleBytes(List<Extent> extents) {
+    return VisibleExtents.of(extents).flattened().stream()
+        .filter(Extent::hasImported)
+        .mapToLong(Extent::getLength)
+        .sum();
+  }
 
-private static Extent hole(Extent range) {
+  private static Extent hole(Extent range) {
     return Extent.newBuilder()
         .setChunkOffset(range.getChunkOffset())
         .setLength(range.getLength())

@@ -1,6 +1,5 @@
 package io.curvefs.slice;
 
-import io.curvefs.proto.InodeOrBuilder;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
@@ -10,6 +9,7 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedContent;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReplacedImport;
 
@@ -144,11 +144,11 @@ public final class ImportedFiles {
   }
 
   /** Whether the file still has the record that a conditional change was based on. */
-public static boolean hasRecord(InodeOrBuilder inode, ImportRecord record) {
- return inode.getExtras().hasImported() && inode.getExtras().getImported().equals(record);
-}
+  public static boolean hasRecord(InodeOrBuilder inode, ImportRecord record) {
+    return inode.getExtras().hasImported() && inode.getExtras().getImported().equals(record);
+  }
 
-/** Whether the file was imported from this key, even if it was modified since. */
+  /** Whether the file was imported from this key, even if it was modified since. */
   public static boolean isImportOf(Inode inode, String bucket, String fullKey) {
     return inode.getExtras().hasImported()
         && inode.getExtras().getImported().getKeyHash() == IdentityHash.of(bucket, fullKey);

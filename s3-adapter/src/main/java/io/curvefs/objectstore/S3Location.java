@@ -137,7 +137,11 @@ public record S3Location(
     S3Location store = of(source.getStore());
     return source.getAnonymous()
         ? new S3Location(
-            store.bucket, store.endpoint, store.region, S3Credentials.anonymous(), store.virtualHost)
+            store.bucket,
+            store.endpoint,
+            store.region,
+            S3Credentials.anonymous(),
+            store.virtualHost)
         : store;
   }
 }

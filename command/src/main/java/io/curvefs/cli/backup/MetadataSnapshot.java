@@ -146,7 +146,9 @@ public final class MetadataSnapshot implements AutoCloseable {
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())
             .setTime(WallClock.SYSTEM.now())
-.setImports(client.fileSystems("", RPC_TIMEOUT).stream().anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))
+            .setImports(
+                client.fileSystems("", RPC_TIMEOUT).stream()
+                    .anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))
             .build();
     pauseGroups(routing.getGroupsList().stream().map(GroupInfo::getId).toList());
     List<CompletableFuture<BackupReply>> going = new ArrayList<>();

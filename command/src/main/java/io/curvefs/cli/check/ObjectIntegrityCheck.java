@@ -353,7 +353,8 @@ public final class ObjectIntegrityCheck {
       return switch (e.kind()) {
         case NOT_FOUND -> ObjectCheckState.GONE;
         case CORRUPT -> ObjectCheckState.CORRUPT;
-        case NO_SUCH_BUCKET, ACCESS_DENIED, UNREACHABLE, OVERLOADED, REJECTED -> throw e;
+        case NO_SUCH_BUCKET, ACCESS_DENIED, UNREACHABLE, OVERLOADED, REJECTED, CHANGED, ARCHIVED ->
+            throw e;
       };
     } finally {
       buffers.add(buffer);

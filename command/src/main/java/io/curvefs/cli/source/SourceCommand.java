@@ -58,7 +58,10 @@ public final class SourceCommand {
       List<ImportSource> sources;
       try (AdminClient client = connect()) {
         sources =
-            client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem().getSourcesList()
+            client
+                .route(name, CommandTimeouts.SHORT_TIMEOUT)
+                .getFileSystem()
+                .getSourcesList()
                 .stream()
                 .sorted(Comparator.comparing(ImportSources::url))
                 .toList();

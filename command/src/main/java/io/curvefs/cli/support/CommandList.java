@@ -19,7 +19,8 @@ final class CommandList {
           Map.entry(
               "Mount and use",
               List.of("mount", "umount", "copy", "warmup", "clone", "remove", "summary", "trash")),
-          Map.entry("Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),
+          Map.entry(
+              "Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),
           Map.entry(
               "Run a cluster", List.of("metaserver", "cluster", "balance", "clients", "csi", "s3")),
           Map.entry("Back up and migrate", List.of("backup", "restore", "dump", "load")),

@@ -1,6 +1,5 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.cli.source.SourceCommand;
 import io.curvefs.cli.backup.BackupCommand;
 import io.curvefs.cli.backup.RestoreCommand;
 import io.curvefs.cli.bench.BenchCommand;
@@ -27,6 +26,7 @@ import io.curvefs.cli.quickstart.QuickstartStopCommand;
 import io.curvefs.cli.quota.QuotaCommand;
 import io.curvefs.cli.server.EmbeddedS3ServerCommand;
 import io.curvefs.cli.server.MetaServerCommand;
+import io.curvefs.cli.source.SourceCommand;
 import io.curvefs.cli.stats.StatsCommand;
 import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.cli.trash.TrashCommand;

@@ -1,172 +1,220 @@
 package io.curvefs.cli.source;
 
-import io.curvefs.proto.ImportSource;
-import io.curvefs.proto.Inode;
-import io.curvefs.objectstore.testing.MemoryS3Server;
-import io.curvefs.proto.NewEntry;
-import java.nio.file.Path;
-import java.util.stream.Stream;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.ObjectStoreConfig;
-import io.curvefs.proto.Create;
-import io.curvefs.proto.FileType;
-import java.util.List;
-import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.error.ErrorCode;
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
-import io.curvefs.slice.ImportedFiles;
-import io.curvefs.proto.CreateBatch;
-import io.curvefs.objectstore.S3Credentials;
-import io.curvefs.proto.ImportedObject;
-import io.curvefs.client.testing.LocalCluster;
-import org.junit.jupiter.api.AfterEach;
-import io.curvefs.error.ErrorCodeException;
-import java.nio.file.Files;
-import com.google.protobuf.ByteString;
-import java.io.IOException;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.client.meta.BatchRemover;
-import org.junit.jupiter.api.BeforeEach;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.client.meta.BatchRemover;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ImportedObject;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.slice.ImportedFiles;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
 /** The source commands, and imported files in a cluster of three groups. */
 class SourceCommandTest extends InspectionFixture {
- private static final String URL = "s3://datasets/set/";
+  private static final String URL = "s3://datasets/set/";
 
- private MemoryS3Server s3;
- private long nextSlice = 1;
+  private MemoryS3Server s3;
+  private long nextSlice = 1;
 
- @BeforeEach
- void startSource() throws IOException {
-  s3 = MemoryS3Server.start();
-  s3.bucket("datasets").put("set/a", "content");
- }
-
- @AfterEach
- void stopSource() {
-  s3.close();
-  assertThat(s3.writeRequests()).isEmpty();
- }
-
- private Said set(String url, Object... options) {
-  return curvefs(Stream.concat(Stream.of("source", "set", fileSystem, url), Stream.of(options)).toArray());
- }
-
- private ImportSource register() throws IOException {
-  Said said = set(URL, "--endpoint", s3.endpoint(), "--anonymous");
-  assertThat(said.out()).as(said.err()).contains("registered " + URL);
-  return sources().get(0);
- }
-
- private List<ImportSource> sources() throws IOException { return mount.meta.latestFileSystem().getSourcesList(); }
-
- private NewEntry.Builder entry(ImportSource source, String etag) {
-  ImportedObject object = ImportedFiles.object(source, "set/a", 7, etag, "");
-  return ImportedFiles.entry(ByteString.copyFromUtf8("a"), Inode.newBuilder().setMode(0644), source, object, nextSlice++);
- }
-
- private Inode create(InodeId parent, NewEntry.Builder entry) throws IOException {
-  InodeId id = mount.namespace.batches().create(CreateBatch.newBuilder().setParent(parent.value()).addEntries(entry).build());
-  return mount.namespace.remover().inodes(List.of(id)).get(id.value());
- }
-
- @Test
- void keys_are_checked_before_they_are_replaced_and_are_never_printed() throws IOException {
-  s3.requireKeys(S3Credentials.of("first-key", "first-secret"));
-  assertThat(set("s3://datasets/set", "--endpoint", s3.endpoint(), "--access-key", "first-key", "--secret-key", "first-secret").exit()).isZero();
-  assertThat(set(URL).out()).contains("is unchanged");
-  s3.requireKeys(S3Credentials.of("second-key", "second-secret"));
-
-  Said wrong = set(URL, "--access-key", "second-key", "--secret-key", "wrong-secret");
-  assertThat(wrong.exit()).isNotZero();
-  assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("first-secret");
-  Said part = set(URL + "val/", "--access-key", "second-key", "--secret-key", "second-secret");
-  assertThat(part.err()).contains("is part of the source " + URL);
-  Said right = set(URL, "--access-key", "second-key", "--secret-key", "second-secret");
-  assertThat(right.out()).contains("updated " + URL);
-
-  awaitThat(() -> mount.meta.fileSystem().getSourcesList().stream().anyMatch(source -> source.getStore().getSecretKey().equals("second-secret")));
-  Said json = curvefs("source", "list", fileSystem, "--json");
-  assertThat(json.json().get(0).get("credentials").asString()).isEqualTo("keys");
-  Said table = curvefs("source", "list", fileSystem);
-  assertThat(table.out()).contains(URL, s3.endpoint());
-  for (Said said : List.of(wrong, part, right, json, table, curvefs("fs", "info", fileSystem, "--json"))) {
-   assertThat(said.out() + said.err()).doesNotContain("-secret", "second-key");
+  @BeforeEach
+  void startSource() throws IOException {
+    s3 = MemoryS3Server.start();
+    s3.bucket("datasets").put("set/a", "content");
   }
- }
 
- @Test
- void without_options_a_source_is_at_the_file_systems_endpoint_with_its_keys() throws IOException {
-  assertThat(set("s3://" + LocalCluster.BUCKET + "/plain/").exit()).isZero();
-
-  ImportSource source = sources().get(0);
-  ObjectStoreConfig own = mount.meta.fileSystem().getObjectStore();
-  assertThat(source.getInheritsKeys()).isTrue();
-  assertThat(source.getStore()).isEqualTo(own.toBuilder().setVirtualHost(false).build());
-  assertThat(set("s3://" + LocalCluster.BUCKET + "/" + uuid + "/data/").err()).contains("holds the blocks");
-  assertThat(set(URL, "--anonymous", "--access-key", "k", "--secret-key", "s").err()).contains("not both");
- }
-
- @Test
- void a_source_is_removed_only_when_no_file_refers_to_it() throws IOException {
-  Inode file = create(root, entry(register(), "e1"));
-
-  Said used = curvefs("source", "remove", fileSystem, URL);
-  assertThat(used.exit()).isNotZero();
-  assertThat(used.err()).contains("inode " + file.getId(), "compact --materialize");
-
-  mount.namespace.remover().removeImported(root, List.of(new BatchRemover.NamedInode(ByteString.copyFromUtf8("a"), file)));
-  awaitThat(() -> curvefs("source", "remove", fileSystem, URL).exit() == 0);
-  assertThat(sources()).isEmpty();
-  assertThat(curvefs("source", "remove", fileSystem, URL).err()).contains("has no source");
- }
-
- @Test
- void a_file_in_another_group_than_its_directory_is_removed_instead_of_replaced() throws IOException {
-  ImportSource source = register();
-  ByteString name = ByteString.copyFromUtf8("a");
-  Inode first = create(root, entry(source, "e1"));
-  assertThat(mount.namespace.child(root, name).value()).isEqualTo(first.getId());
-  Inode second = create(root, entry(source, "e2").setReplaces(ImportedFiles.replaces(first)));
-  assertThat(mount.namespace.child(root, name).value()).isEqualTo(second.getId());
-  InodeId remote = directoryInAnotherGroup();
-  mount.namespace.mutator().rename(root, name, remote, name);
-
-  assertThatThrownBy(() -> create(remote, entry(source, "e3").setReplaces(ImportedFiles.replaces(second))))
-   .isInstanceOfSatisfying(ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EXDEV));
-  mount.namespace.remover().removeImported(remote, List.of(new BatchRemover.NamedInode(name, second)));
-
-  assertThat(create(remote, entry(source, "e3")).getNlink()).isOne();
- }
-
- private InodeId directoryInAnotherGroup() throws IOException {
-  List<Integer> groups = mount.meta.fileSystem().getPartitionGroupsList();
-  for (int i = 0; ; i++) {
-   Create.Builder create = Create.newBuilder().setParent(root.value()).setName(ByteString.copyFromUtf8("d" + i)).setType(FileType.DIRECTORY).setMode(0755);
-   InodeId id = mount.namespace.mutator().create(create).id();
-   if (!groups.get(id.partition()).equals(groups.get(root.partition()))) { return id; }
+  @AfterEach
+  void stopSource() {
+    s3.close();
+    assertThat(s3.writeRequests()).isEmpty();
   }
- }
 
- @Test
- void a_backup_restores_sources_and_imported_files_in_a_format_of_its_own(@TempDir Path directory) throws IOException {
-  ImportSource source = register();
-  InodeId file = new InodeId(create(root, entry(source, "e1")).getId());
-  ReadReply before = mount.meta.chunks(file, 0, 1);
-  Path backup = directory.resolve("night.backup");
-  assertThat(curvefs("backup", backup).exit()).isZero();
-  assertThat(Files.readAllBytes(backup)[11]).as("format version").isEqualTo((byte) 2);
-
-  assertThat(run("restore", backup, "--data-dir", directory.resolve("server-1")).exit()).isZero();
-
-  try (LocalCluster restored = LocalCluster.start(directory, 1, 3); MetaClient meta = restored.connect(fileSystem)) {
-   assertThat(meta.fileSystem().getSourcesList()).containsExactly(source);
-   ReadReply after = meta.chunks(file, 0, 1);
-   assertThat(after.getInodesList()).isEqualTo(before.getInodesList());
-   assertThat(after.getChunksList()).isEqualTo(before.getChunksList());
+  private Said set(String url, Object... options) {
+    return curvefs(
+        Stream.concat(Stream.of("source", "set", fileSystem, url), Stream.of(options)).toArray());
   }
- }
+
+  private ImportSource register() throws IOException {
+    Said said = set(URL, "--endpoint", s3.endpoint(), "--anonymous");
+    assertThat(said.out()).as(said.err()).contains("registered " + URL);
+    return sources().get(0);
+  }
+
+  private List<ImportSource> sources() throws IOException {
+    return mount.meta.latestFileSystem().getSourcesList();
+  }
+
+  private NewEntry.Builder entry(ImportSource source, String etag) {
+    ImportedObject object = ImportedFiles.object(source, "set/a", 7, etag, "");
+    return ImportedFiles.entry(
+        ByteString.copyFromUtf8("a"),
+        Inode.newBuilder().setMode(0644),
+        source,
+        object,
+        nextSlice++);
+  }
+
+  private Inode create(InodeId parent, NewEntry.Builder entry) throws IOException {
+    InodeId id =
+        mount
+            .namespace
+            .batches()
+            .create(CreateBatch.newBuilder().setParent(parent.value()).addEntries(entry).build());
+    return mount.namespace.remover().inodes(List.of(id)).get(id.value());
+  }
+
+  @Test
+  void keys_are_checked_before_they_are_replaced_and_are_never_printed() throws IOException {
+    s3.requireKeys(S3Credentials.of("first-key", "first-secret"));
+    assertThat(
+            set(
+                    "s3://datasets/set",
+                    "--endpoint",
+                    s3.endpoint(),
+                    "--access-key",
+                    "first-key",
+                    "--secret-key",
+                    "first-secret")
+                .exit())
+        .isZero();
+    assertThat(set(URL).out()).contains("is unchanged");
+    s3.requireKeys(S3Credentials.of("second-key", "second-secret"));
+
+    Said wrong = set(URL, "--access-key", "second-key", "--secret-key", "wrong-secret");
+    assertThat(wrong.exit()).isNotZero();
+    assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("first-secret");
+    Said part = set(URL + "val/", "--access-key", "second-key", "--secret-key", "second-secret");
+    assertThat(part.err()).contains("is part of the source " + URL);
+    Said right = set(URL, "--access-key", "second-key", "--secret-key", "second-secret");
+    assertThat(right.out()).contains("updated " + URL);
+
+    awaitThat(
+        () ->
+            mount.meta.fileSystem().getSourcesList().stream()
+                .anyMatch(source -> source.getStore().getSecretKey().equals("second-secret")));
+    Said json = curvefs("source", "list", fileSystem, "--json");
+    assertThat(json.json().get(0).get("credentials").asString()).isEqualTo("keys");
+    Said table = curvefs("source", "list", fileSystem);
+    assertThat(table.out()).contains(URL, s3.endpoint());
+    for (Said said :
+        List.of(wrong, part, right, json, table, curvefs("fs", "info", fileSystem, "--json"))) {
+      assertThat(said.out() + said.err()).doesNotContain("-secret", "second-key");
+    }
+  }
+
+  @Test
+  void without_options_a_source_is_at_the_file_systems_endpoint_with_its_keys() throws IOException {
+    assertThat(set("s3://" + LocalCluster.BUCKET + "/plain/").exit()).isZero();
+
+    ImportSource source = sources().get(0);
+    ObjectStoreConfig own = mount.meta.fileSystem().getObjectStore();
+    assertThat(source.getInheritsKeys()).isTrue();
+    assertThat(source.getStore()).isEqualTo(own.toBuilder().setVirtualHost(false).build());
+    assertThat(set("s3://" + LocalCluster.BUCKET + "/" + uuid + "/data/").err())
+        .contains("holds the blocks");
+    assertThat(set(URL, "--anonymous", "--access-key", "k", "--secret-key", "s").err())
+        .contains("not both");
+  }
+
+  @Test
+  void a_source_is_removed_only_when_no_file_refers_to_it() throws IOException {
+    Inode file = create(root, entry(register(), "e1"));
+
+    Said used = curvefs("source", "remove", fileSystem, URL);
+    assertThat(used.exit()).isNotZero();
+    assertThat(used.err()).contains("inode " + file.getId(), "compact --materialize");
+
+    mount
+        .namespace
+        .remover()
+        .removeImported(
+            root, List.of(new BatchRemover.NamedInode(ByteString.copyFromUtf8("a"), file)));
+    awaitThat(() -> curvefs("source", "remove", fileSystem, URL).exit() == 0);
+    assertThat(sources()).isEmpty();
+    assertThat(curvefs("source", "remove", fileSystem, URL).err()).contains("has no source");
+  }
+
+  @Test
+  void a_file_in_another_group_than_its_directory_is_removed_instead_of_replaced()
+      throws IOException {
+    ImportSource source = register();
+    ByteString name = ByteString.copyFromUtf8("a");
+    Inode first = create(root, entry(source, "e1"));
+    assertThat(mount.namespace.child(root, name).value()).isEqualTo(first.getId());
+    Inode second = create(root, entry(source, "e2").setReplaces(ImportedFiles.replaces(first)));
+    assertThat(mount.namespace.child(root, name).value()).isEqualTo(second.getId());
+    InodeId remote = directoryInAnotherGroup();
+    mount.namespace.mutator().rename(root, name, remote, name);
+
+    assertThatThrownBy(
+            () -> create(remote, entry(source, "e3").setReplaces(ImportedFiles.replaces(second))))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EXDEV));
+    mount
+        .namespace
+        .remover()
+        .removeImported(remote, List.of(new BatchRemover.NamedInode(name, second)));
+
+    assertThat(create(remote, entry(source, "e3")).getNlink()).isOne();
+  }
+
+  private InodeId directoryInAnotherGroup() throws IOException {
+    List<Integer> groups = mount.meta.fileSystem().getPartitionGroupsList();
+    for (int i = 0; ; i++) {
+      Create.Builder create =
+          Create.newBuilder()
+              .setParent(root.value())
+              .setName(ByteString.copyFromUtf8("d" + i))
+              .setType(FileType.DIRECTORY)
+              .setMode(0755);
+      InodeId id = mount.namespace.mutator().create(create).id();
+      if (!groups.get(id.partition()).equals(groups.get(root.partition()))) {
+        return id;
+      }
+    }
+  }
+
+  @Test
+  void a_backup_restores_sources_and_imported_files_in_a_format_of_its_own(@TempDir Path directory)
+      throws IOException {
+    ImportSource source = register();
+    InodeId file = new InodeId(create(root, entry(source, "e1")).getId());
+    ReadReply before = mount.meta.chunks(file, 0, 1);
+    Path backup = directory.resolve("night.backup");
+    assertThat(curvefs("backup", backup).exit()).isZero();
+    assertThat(Files.readAllBytes(backup)[11]).as("format version").isEqualTo((byte) 2);
+
+    assertThat(run("restore", backup, "--data-dir", directory.resolve("server-1")).exit()).isZero();
+
+    try (LocalCluster restored = LocalCluster.start(directory, 1, 3);
+        MetaClient meta = restored.connect(fileSystem)) {
+      assertThat(meta.fileSystem().getSourcesList()).containsExactly(source);
+      ReadReply after = meta.chunks(file, 0, 1);
+      assertThat(after.getInodesList()).isEqualTo(before.getInodesList());
+      assertThat(after.getChunksList()).isEqualTo(before.getChunksList());
+    }
+  }
 }

@@ -1,8 +1,5 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.NewEntry;
-import io.curvefs.proto.FileType;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
@@ -10,10 +7,13 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetContents;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ShareChunks;
@@ -60,34 +60,39 @@ public final class BatchClient {
    * Creates all entries of a batch, or none. Does not enforce quotas.
    *
    * @return the id of the first entry, which the others follow consecutively; null if there is none
-   * @throws ErrorCodeException EEXIST if any name is taken; CHANGED or EXDEV as described for {@code ReplacedImport}
+   * @throws ErrorCodeException EEXIST if any name is taken; CHANGED or EXDEV as described for
+   *     {@code ReplacedImport}
    */
   @CanIgnoreReturnValue
   public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
-MutateRequest.Builder request = MutateRequest.newBuilder().setCreateBatch(batch);
-List<BatchRemover.NamedInode> replaced = replacedBy(batch);
-MutationSender.MutationResult changed = null;
-try {
-changed = replaced.isEmpty() ? send(parent, request) : mutator.removeEntries(parent, replaced, () -> send(parent, request));
-return batch.getEntriesCount() == 0 ? null : new InodeId(changed.reply().getNumber());
+    MutateRequest.Builder request = MutateRequest.newBuilder().setCreateBatch(batch);
+    List<BatchRemover.NamedInode> replaced = replacedBy(batch);
+    MutationSender.MutationResult changed = null;
+    try {
+      changed =
+          replaced.isEmpty()
+              ? send(parent, request)
+              : mutator.removeEntries(parent, replaced, () -> send(parent, request));
+      return batch.getEntriesCount() == 0 ? null : new InodeId(changed.reply().getNumber());
     } finally {
       mutator.created(batch, changed);
     }
   }
 
   private static List<BatchRemover.NamedInode> replacedBy(CreateBatch batch) {
- List<BatchRemover.NamedInode> replaced = new ArrayList<>();
- for (NewEntry entry : batch.getEntriesList()) {
-  if (entry.hasReplaces()) {
-   Inode.Builder file = Inode.newBuilder().setId(entry.getReplaces().getInode()).setType(FileType.REGULAR);
-   replaced.add(new BatchRemover.NamedInode(entry.getName(), file.build()));
+    List<BatchRemover.NamedInode> replaced = new ArrayList<>();
+    for (NewEntry entry : batch.getEntriesList()) {
+      if (entry.hasReplaces()) {
+        Inode.Builder file =
+            Inode.newBuilder().setId(entry.getReplaces().getInode()).setType(FileType.REGULAR);
+        replaced.add(new BatchRemover.NamedInode(entry.getName(), file.build()));
+      }
+    }
+    return replaced;
   }
- }
- return replaced;
-}
 
-/** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
+  /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
   public void share(List<ShareChunks> files) throws ErrorCodeException {
     Map<RaftGroupId, ShareFiles.Builder> byGroup = new HashMap<>();
     for (ShareChunks file : files) {

@@ -78,24 +78,30 @@ public final class BatchRemover {
     entries.forEach(
         entry -> remove.addEntriesBuilder().setName(entry.name).setChild(entry.inode.getId()));
     send(parent, entries, remove);
-}
+  }
 
-/**
- * Removes the imported files that still have the import record of the given inode, and skips the others. Requires {@link MetaClient#supportsImports}.
- *
- * @throws ErrorCodeException ESTALE if the parent is gone
- */
-public void removeImported(InodeId parent, List<NamedInode> entries) throws ErrorCodeException {
- RemoveEntries.Builder remove = RemoveEntries.newBuilder().setParent(parent.value());
- for (NamedInode entry : entries) {
-  remove.addEntriesBuilder().setName(entry.name).setChild(entry.inode.getId()).setIfImported(entry.inode.getExtras().getImported());
- }
- send(parent, entries, remove);
-}
+  /**
+   * Removes the imported files that still have the import record of the given inode, and skips the
+   * others. Requires {@link MetaClient#supportsImports}.
+   *
+   * @throws ErrorCodeException ESTALE if the parent is gone
+   */
+  public void removeImported(InodeId parent, List<NamedInode> entries) throws ErrorCodeException {
+    RemoveEntries.Builder remove = RemoveEntries.newBuilder().setParent(parent.value());
+    for (NamedInode entry : entries) {
+      remove
+          .addEntriesBuilder()
+          .setName(entry.name)
+          .setChild(entry.inode.getId())
+          .setIfImported(entry.inode.getExtras().getImported());
+    }
+    send(parent, entries, remove);
+  }
 
-private void send(InodeId parent, List<NamedInode> entries, RemoveEntries.Builder remove) throws ErrorCodeException {
-MutateRequest.Builder request = MutateRequest.newBuilder().setRemoveEntries(remove);
-pacer.send(() -> mutator.removeEntries(parent, entries, () -> batches.send(parent, request)));
+  private void send(InodeId parent, List<NamedInode> entries, RemoveEntries.Builder remove)
+      throws ErrorCodeException {
+    MutateRequest.Builder request = MutateRequest.newBuilder().setRemoveEntries(remove);
+    pacer.send(() -> mutator.removeEntries(parent, entries, () -> batches.send(parent, request)));
   }
 
   private void removeSingly(InodeId parent, NamedInode entry) throws ErrorCodeException {

@@ -12,8 +12,10 @@ import java.util.zip.CRC32C;
 final class BackupFormat {
   static final int VERSION = 1;
 
-/** The same layout, for a cluster with import sources, which earlier versions must not restore. */
-static final int VERSION_IMPORTS = 2;
+  /**
+   * The same layout, for a cluster with import sources, which earlier versions must not restore.
+   */
+  static final int VERSION_IMPORTS = 2;
 
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;

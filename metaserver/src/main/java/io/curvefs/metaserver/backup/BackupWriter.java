@@ -18,7 +18,9 @@ public final class BackupWriter {
 
   public BackupWriter(OutputStream out, BackupHeader header) throws IOException {
     this.out = out;
-    put(BackupFormat.fileHeader(header.getImports() ? BackupFormat.VERSION_IMPORTS : BackupFormat.VERSION));
+    put(
+        BackupFormat.fileHeader(
+            header.getImports() ? BackupFormat.VERSION_IMPORTS : BackupFormat.VERSION));
     write(BackupRecord.newBuilder().setHeader(header));
   }
 

@@ -50,11 +50,11 @@ public final class DataDirectoryRestorer {
   private static final String PROPERTIES = "restored.properties";
   private static final String FORMAT = "format";
   private static final String FORMAT_VERSION = "1";
-  
-/** For a backup with import sources, so that earlier versions do not start from it. */
-private static final String FORMAT_VERSION_IMPORTS = "2";
 
-private static final String CLUSTER = "cluster.uuid";
+  /** For a backup with import sources, so that earlier versions do not start from it. */
+  private static final String FORMAT_VERSION_IMPORTS = "2";
+
+  private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";
 
   /** Present in a new ext4 file system. */
@@ -82,7 +82,8 @@ private static final String CLUSTER = "cluster.uuid";
       Files.createDirectory(partial);
       writeRows(backup, partial, progress);
       Properties properties = new Properties();
-      properties.setProperty(FORMAT, backup.header().getImports() ? FORMAT_VERSION_IMPORTS : FORMAT_VERSION);
+      properties.setProperty(
+          FORMAT, backup.header().getImports() ? FORMAT_VERSION_IMPORTS : FORMAT_VERSION);
       properties.setProperty(CLUSTER, backup.header().getClusterUuid());
       properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
@@ -167,7 +168,7 @@ private static final String CLUSTER = "cluster.uuid";
       properties.load(reader);
     }
     String format = properties.getProperty(FORMAT);
-if (!FORMAT_VERSION.equals(format) && !FORMAT_VERSION_IMPORTS.equals(format)) {
+    if (!FORMAT_VERSION.equals(format) && !FORMAT_VERSION_IMPORTS.equals(format)) {
       throw new IOException(restored + " was written by a newer curvefs: start that version");
     }
     long term = Long.parseLong(properties.getProperty(TERM));

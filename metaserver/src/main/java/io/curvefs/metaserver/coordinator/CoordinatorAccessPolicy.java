@@ -42,8 +42,8 @@ final class CoordinatorAccessPolicy {
       case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
       case CLOSE_SESSION -> mayUse(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE -> mayChange(grant, request.getPutSource().getFileSystem(), tables);
-case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
-case LIST_BLOCK_GROUPS ->
+      case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
+      case LIST_BLOCK_GROUPS ->
           GrantChecks.covers(grant, request.getListBlockGroups().getFileSystem());
       case LIST_CACHE_CLUSTERS, LIST_TOKENS -> grant.getFileSystem() == 0;
       case BALANCE ->
@@ -88,12 +88,12 @@ case LIST_BLOCK_GROUPS ->
   }
 
   /** Whether the token may write to the named file system. */
-private static boolean mayChange(Grant grant, String name, CoordinatorTables tables) {
- return !grant.getReadOnly() && !name.isEmpty() && covers(grant, name, tables);
-}
+  private static boolean mayChange(Grant grant, String name, CoordinatorTables tables) {
+    return !grant.getReadOnly() && !name.isEmpty() && covers(grant, name, tables);
+  }
 
-/**
- * Whether the token may use a session.
+  /**
+   * Whether the token may use a session.
    *
    * @param session the session, or null if it has ended, which the request itself then reports
    */

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.proto.ImportSource;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
@@ -15,6 +14,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.OpenSession;
@@ -49,7 +49,7 @@ public final class CoordinatorService {
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
-private final ImportSourceRequestHandler sources;
+  private final ImportSourceRequestHandler sources;
   private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
   private final BalanceLimitsHandler limits;
@@ -76,7 +76,7 @@ private final ImportSourceRequestHandler sources;
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
-this.sources = new ImportSourceRequestHandler(coordinator);
+    this.sources = new ImportSourceRequestHandler(coordinator);
     this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
     this.limits = new BalanceLimitsHandler(coordinator);
@@ -131,8 +131,8 @@ this.sources = new ImportSourceRequestHandler(coordinator);
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_BUCKET -> jobs.setBucket(leaderTerm, request.getSetBucket());
       case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
-case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
-case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
+      case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
+      case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
       case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());
       case EMPTY_SERVER -> leaving.handle(leaderTerm, request.getEmptyServer());
@@ -229,9 +229,9 @@ case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
     FileSystem.Builder without =
         fileSystem.toBuilder().setObjectStore(store.clearSecretKey().clearAccessKey());
     for (ImportSource.Builder source : without.getSourcesBuilderList()) {
- source.clearNonce().getStoreBuilder().clearSecretKey().clearAccessKey();
-}
-if (fileSystem.hasVolumeStorage()) {
+      source.clearNonce().getStoreBuilder().clearSecretKey().clearAccessKey();
+    }
+    if (fileSystem.hasVolumeStorage()) {
       for (Volume.Builder volume : without.getVolumeStorageBuilder().getVolumesBuilderList()) {
         volume.setUri(VolumeUri.redacted(volume.getUri()));
       }
@@ -342,7 +342,7 @@ if (fileSystem.hasVolumeStorage()) {
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
-ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
+    ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
     CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
     if (tables.servers().contains(heartbeat.getServer())) {

@@ -83,9 +83,10 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case OPEN_PARTITIONS ->
           ClusterExpansionApplier.open(change.getOpenPartitions(), tables, rows);
       case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
-      case PUT_SOURCE -> ImportSourceChanges.put(change.getPutSource(), entry.getTime(), tables, rows);
-case REMOVE_SOURCE -> ImportSourceChanges.remove(change.getRemoveSource(), tables, rows);
-case KIND_NOT_SET ->
+      case PUT_SOURCE ->
+          ImportSourceChanges.put(change.getPutSource(), entry.getTime(), tables, rows);
+      case REMOVE_SOURCE -> ImportSourceChanges.remove(change.getRemoveSource(), tables, rows);
+      case KIND_NOT_SET ->
           throw new IllegalStateException("the log contains a change written by a newer version");
     };
   }
@@ -192,7 +193,10 @@ case KIND_NOT_SET ->
     if (fileSystem == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    put(rows, ImportSourceChanges.withInheritedKeys(fileSystem.toBuilder().setObjectStore(set.getObjectStore())));
+    put(
+        rows,
+        ImportSourceChanges.withInheritedKeys(
+            fileSystem.toBuilder().setObjectStore(set.getObjectStore())));
     nextEpoch(tables, rows); // mounts need the new configuration
     return done(fileSystem.getId());
   }

@@ -234,7 +234,8 @@ final class CoordinatorTables {
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
         .setSessionRecovery(haveSessionRecovery())
-        .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty()).setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())
+        .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())
+        .setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())
         .setOneHost(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
         .setAttributesWithCommits(serversWithout(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
   }

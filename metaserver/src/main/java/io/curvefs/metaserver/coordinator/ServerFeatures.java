@@ -45,9 +45,9 @@ public final class ServerFeatures {
   public static final int BATCHES = 10;
 
   /** Replicas store import sources and imported files. */
-public static final int IMPORTS = 11;
+  public static final int IMPORTS = 11;
 
-/** The feature level of this version. */
+  /** The feature level of this version. */
   public static final int CURRENT = IMPORTS;
 
   private ServerFeatures() {}

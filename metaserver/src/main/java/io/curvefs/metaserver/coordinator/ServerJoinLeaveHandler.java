@@ -32,7 +32,9 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
     return coordinator.read(
         tables -> {
           requireAll(tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");
-if (change.hasJoinServer()) { ImportSourceRequestHandler.requireSupportedBy(server, tables); }
+          if (change.hasJoinServer()) {
+            ImportSourceRequestHandler.requireSupportedBy(server, tables);
+          }
           return coordinator
               .change(leaderTerm, change, outcome -> toError(outcome, server))
               .thenApply(

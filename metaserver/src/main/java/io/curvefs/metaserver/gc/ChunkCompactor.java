@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.slice.ImportedExtents;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
@@ -20,6 +19,7 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.ReserveSlice;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
@@ -71,21 +71,23 @@ final class ChunkCompactor {
     if (chunk == null) {
       return;
     }
-    List<Extent> visible = ImportedExtents.own(VisibleExtents.of(chunk.getExtentsList()).flattened());
-List<Extent> underlay = ImportedExtents.underlay(chunk.getExtentsList());
-Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
-boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
-long bytes = visible.stream().mapToLong(Extent::getLength).sum();
-boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
-int extentsAfter = underlay.size() + contiguousRanges(visible);
-if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
- rewrite(work, visible);
-} else if (!ReferencedObjectSet.of(visible).equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
- work.replace(visible, NO_RESERVATION);
-}
-}
+    List<Extent> visible =
+        ImportedExtents.own(VisibleExtents.of(chunk.getExtentsList()).flattened());
+    List<Extent> underlay = ImportedExtents.underlay(chunk.getExtentsList());
+    Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
+    boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
+    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+    boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
+    int extentsAfter = underlay.size() + contiguousRanges(visible);
+    if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
+      rewrite(work, visible);
+    } else if (!ReferencedObjectSet.of(visible)
+        .equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
+      work.replace(visible, NO_RESERVATION);
+    }
+  }
 
-/**
+  /**
    * Returns the number of contiguous data ranges, the fewest extents that a rewrite can leave.
    * Ignoring it would make each change to a sparse chunk trigger a full copy.
    */
@@ -134,16 +136,18 @@ if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
     }
   }
 
-  /** One compaction attempt, with the chunk as it was read.
-*
-* @param underlay the imported extents, which stay; see {@link ImportedExtents#underlay}
-*/
+  /**
+   * One compaction attempt, with the chunk as it was read.
+   *
+   * @param underlay the imported extents, which stay; see {@link ImportedExtents#underlay}
+   */
   private record Compaction(
       MetadataRaftGroup group,
       LeaderState leadership,
       FileSystem fileSystem,
       LeaderState.TouchedChunk touched,
-      Chunk chunk, List<Extent> underlay) {
+      Chunk chunk,
+      List<Extent> underlay) {
 
     long reserve() throws IOException {
       return BlockingProposer.propose(
@@ -179,7 +183,8 @@ if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
           propose(
               effect()
                   .addAllBefore(chunk.getExtentsList())
-                  .addAllAfter(underlay).addAllAfter(after)
+                  .addAllAfter(underlay)
+                  .addAllAfter(after)
                   .setReservation(reservation));
       log.debug(
           "inode {} chunk {}: {} extents {} {}",

@@ -193,8 +193,10 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       if (reply.getRouting().getOneHost()) {
         raft.preventDowngrade();
       }
-      if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) { raft.recordImports(); }
-servers.update(reply.getRouting());
+      if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) {
+        raft.recordImports();
+      }
+      servers.update(reply.getRouting());
     } catch (IOException e) {
       fatal.accept(String.valueOf(e.getMessage()));
       return;

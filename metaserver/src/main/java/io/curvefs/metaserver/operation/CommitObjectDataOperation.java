@@ -65,6 +65,8 @@ final class CommitObjectDataOperation {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "an extent reaches beyond its chunk or slice");
     }
-if (extent.hasImported()) { ImportedDataChecks.check(extent); }
+    if (extent.hasImported()) {
+      ImportedDataChecks.check(extent);
+    }
   }
 }

@@ -1,14 +1,11 @@
 package io.curvefs.metaserver.operation;
 
-import java.util.ArrayList;
-import io.curvefs.proto.ReplacedImport;
-import io.curvefs.proto.Dentry;
-import io.curvefs.slice.ImportedFiles;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
@@ -16,11 +13,14 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertEntries;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ReplacedImport;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedFiles;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -28,7 +28,8 @@ import java.util.Set;
 /**
  * Creates many complete entries of one directory in one log entry, and optionally sets the
  * directory's own attributes after them. Subdirectories are excluded, because they are placed in
- * other groups. An entry may replace an imported file that has not changed since the client read it.
+ * other groups. An entry may replace an imported file that has not changed since the client read
+ * it.
  */
 final class CreateBatchOperation {
   private static final int ENTRIES_MAX = 1024;
@@ -44,21 +45,23 @@ final class CreateBatchOperation {
     Inode parent = OperationChecks.directory(context, parentId);
     boolean onVolumes = context.volumes() != null;
     Set<ByteString> names = new HashSet<>();
-MutationPlan.Builder plan = MutationPlan.builder().parent(parentId);
-List<NewEntry> entries = new ArrayList<>(batch.getEntriesCount());
-for (NewEntry entry : batch.getEntriesList()) {
- check(entry, onVolumes);
- if (!names.add(entry.getName())) { throw new ErrorCodeException(ErrorCode.EEXIST); }
- if (entry.hasReplaces()) {
-  unlinkReplaced(plan, parentId, entry, context);
- } else if (parent.getEntries() > 0 && context.hasEntry(parentId, entry.getName())) {
-  throw new ErrorCodeException(ErrorCode.EEXIST);
- }
- entries.add(entry.hasReplaces() ? entry.toBuilder().clearReplaces().build() : entry);
-}
-ImportedDataChecks.requireChunkCount(entries);
+    MutationPlan.Builder plan = MutationPlan.builder().parent(parentId);
+    List<NewEntry> entries = new ArrayList<>(batch.getEntriesCount());
+    for (NewEntry entry : batch.getEntriesList()) {
+      check(entry, onVolumes);
+      if (!names.add(entry.getName())) {
+        throw new ErrorCodeException(ErrorCode.EEXIST);
+      }
+      if (entry.hasReplaces()) {
+        unlinkReplaced(plan, parentId, entry, context);
+      } else if (parent.getEntries() > 0 && context.hasEntry(parentId, entry.getName())) {
+        throw new ErrorCodeException(ErrorCode.EEXIST);
+      }
+      entries.add(entry.hasReplaces() ? entry.toBuilder().clearReplaces().build() : entry);
+    }
+    ImportedDataChecks.requireChunkCount(entries);
 
-if (batch.getEntriesCount() > 0) {
+    if (batch.getEntriesCount() > 0) {
       InsertEntries.Builder insert =
           InsertEntries.newBuilder()
               .setParent(batch.getParent())
@@ -74,18 +77,26 @@ if (batch.getEntriesCount() > 0) {
   }
 
   /** Adds the effects that unlink the imported file whose name the entry takes. */
-private static void unlinkReplaced(MutationPlan.Builder plan, InodeId parent, NewEntry entry, MutationPlanningContext context) throws ErrorCodeException, CannotPlanYetException {
- ReplacedImport replaced = entry.getReplaces();
- InodeId id = OperationChecks.id(replaced.getInode());
- Dentry dentry = context.dentry(parent, entry.getName());
- if (dentry == null || dentry.getChild() != id.value()) { throw new ErrorCodeException(ErrorCode.CHANGED); }
- if (!context.isLocal(id.partition())) { throw new ErrorCodeException(ErrorCode.EXDEV); }
- Inode file = context.inode(id);
- if (file == null || !ImportedFiles.hasRecord(file, replaced.getRecord())) { throw new ErrorCodeException(ErrorCode.CHANGED); }
- UnlinkOperation.addSteps(plan, parent, entry.getName(), dentry, replaced.getRecord(), context);
-}
+  private static void unlinkReplaced(
+      MutationPlan.Builder plan, InodeId parent, NewEntry entry, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
+    ReplacedImport replaced = entry.getReplaces();
+    InodeId id = OperationChecks.id(replaced.getInode());
+    Dentry dentry = context.dentry(parent, entry.getName());
+    if (dentry == null || dentry.getChild() != id.value()) {
+      throw new ErrorCodeException(ErrorCode.CHANGED);
+    }
+    if (!context.isLocal(id.partition())) {
+      throw new ErrorCodeException(ErrorCode.EXDEV);
+    }
+    Inode file = context.inode(id);
+    if (file == null || !ImportedFiles.hasRecord(file, replaced.getRecord())) {
+      throw new ErrorCodeException(ErrorCode.CHANGED);
+    }
+    UnlinkOperation.addSteps(plan, parent, entry.getName(), dentry, replaced.getRecord(), context);
+  }
 
-static void requireBatchSize(int entries) throws ErrorCodeException {
+  static void requireBatchSize(int entries) throws ErrorCodeException {
     if (entries > ENTRIES_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "a batch has at most " + ENTRIES_MAX + " entries, not " + entries);
@@ -106,7 +117,7 @@ static void requireBatchSize(int entries) throws ErrorCodeException {
       SetAclOperation.check(rights(inode).build(), inode.getType());
     }
     XattrOperation.check(entry.getXattrsList(), List.of());
-ImportedDataChecks.check(entry, onVolumes);
+    ImportedDataChecks.check(entry, onVolumes);
     if (entry.getChunksCount() > 0 && (onVolumes || inode.getType() != FileType.REGULAR)) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "only files in a bucket have extents");
     }

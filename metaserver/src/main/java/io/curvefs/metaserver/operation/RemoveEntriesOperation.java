@@ -1,14 +1,14 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.proto.Inode;
-import io.curvefs.slice.ImportedFiles;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemoveEntries;
+import io.curvefs.slice.ImportedFiles;
 import java.util.HashSet;
 import java.util.Set;
 
@@ -38,16 +38,16 @@ final class RemoveEntriesOperation {
         continue;
       }
       if (entry.hasIfImported()) {
- Inode file = context.inode(OperationChecks.id(entry.getChild()));
- if (file != null && ImportedFiles.hasRecord(file, entry.getIfImported())) {
-  UnlinkOperation.addSteps(plan, parent, name, dentry, entry.getIfImported(), context);
- }
-} else if (dentry.getType() == FileType.DIRECTORY) {
- RemoveDirOperation.addSteps(plan, parent, name, dentry, context);
-} else {
- UnlinkOperation.addSteps(plan, parent, name, dentry, null, context);
-}
-}
-return plan.build();
+        Inode file = context.inode(OperationChecks.id(entry.getChild()));
+        if (file != null && ImportedFiles.hasRecord(file, entry.getIfImported())) {
+          UnlinkOperation.addSteps(plan, parent, name, dentry, entry.getIfImported(), context);
+        }
+      } else if (dentry.getType() == FileType.DIRECTORY) {
+        RemoveDirOperation.addSteps(plan, parent, name, dentry, context);
+      } else {
+        UnlinkOperation.addSteps(plan, parent, name, dentry, null, context);
+      }
+    }
+    return plan.build();
   }
 }

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.proto.ImportRecord;
-import org.jspecify.annotations.Nullable;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -9,8 +7,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Unlink;
+import org.jspecify.annotations.Nullable;
 
 /** unlink(2). Fails with EISDIR for a directory, as on Linux. */
 final class UnlinkOperation {
@@ -30,14 +30,23 @@ final class UnlinkOperation {
   }
 
   /**
- * Adds the effects that remove an existing entry of a file.
- *
- * @param ifImported the import record that the file must still have, or null for no condition
- */
-static void addSteps(MutationPlan.Builder plan, InodeId parent, ByteString name, Dentry dentry, @Nullable ImportRecord ifImported, MutationPlanningContext context) throws ErrorCodeException {
-InodeId child = OperationChecks.id(dentry.getChild());
-Effect.Builder unlink = new InodeRemovalEffects(child, parent, name).ofFile(context);
-if (ifImported != null) { unlink.getChangeLinksBuilder().setIfImported(ifImported); }
+   * Adds the effects that remove an existing entry of a file.
+   *
+   * @param ifImported the import record that the file must still have, or null for no condition
+   */
+  static void addSteps(
+      MutationPlan.Builder plan,
+      InodeId parent,
+      ByteString name,
+      Dentry dentry,
+      @Nullable ImportRecord ifImported,
+      MutationPlanningContext context)
+      throws ErrorCodeException {
+    InodeId child = OperationChecks.id(dentry.getChild());
+    Effect.Builder unlink = new InodeRemovalEffects(child, parent, name).ofFile(context);
+    if (ifImported != null) {
+      unlink.getChangeLinksBuilder().setIfImported(ifImported);
+    }
     plan.step(
             parent,
             Effect.newBuilder()

@@ -164,9 +164,11 @@ public final class RaftHost implements AutoCloseable {
   }
 
   /** See {@link SharedRaftLogStore#recordImports}. */
-public void recordImports() throws IOException { logStore.recordImports(); }
+  public void recordImports() throws IOException {
+    logStore.recordImports();
+  }
 
-/** See {@link SharedRaftLogStore#preventDowngrade}. */
+  /** See {@link SharedRaftLogStore#preventDowngrade}. */
   public void preventDowngrade() throws IOException {
     logStore.preventDowngrade(guard.closure().get() != Closure.CLOSURE_OPEN);
   }

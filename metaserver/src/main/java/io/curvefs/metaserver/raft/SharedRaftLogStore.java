@@ -56,11 +56,12 @@ final class SharedRaftLogStore implements AutoCloseable {
   private static final byte[] FORMAT_AUTH = {4};
 
   /**
- * The same layout, marking a metaserver of a cluster with import sources: earlier versions would not record that an imported file was modified.
- */
-private static final byte[] FORMAT_IMPORTS = {5};
+   * The same layout, marking a metaserver of a cluster with import sources: earlier versions would
+   * not record that an imported file was modified.
+   */
+  private static final byte[] FORMAT_IMPORTS = {5};
 
-private static final byte[] NOTHING = {};
+  private static final byte[] NOTHING = {};
 
   private static final long MEMTABLE_BYTES = 64L << 20;
 
@@ -194,12 +195,14 @@ private static final byte[] NOTHING = {};
    */
   void preventDowngrade(boolean authEnabled) throws IOException {
     raiseFormat(authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS);
-}
+  }
 
-/** Raises the format version so that versions without imported files no longer start here. */
-void recordImports() throws IOException { raiseFormat(FORMAT_IMPORTS); }
+  /** Raises the format version so that versions without imported files no longer start here. */
+  void recordImports() throws IOException {
+    raiseFormat(FORMAT_IMPORTS);
+  }
 
-private void raiseFormat(byte[] format) throws IOException {
+  private void raiseFormat(byte[] format) throws IOException {
     use(
         open -> {
           if (Arrays.compare(open.get(RaftLogKeys.format()), format) < 0) {

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.slice.ImportedExtents;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -18,6 +17,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
 import java.util.List;
@@ -204,7 +204,9 @@ final class FileEffectApplier {
     InodeRowUpdater.clearCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
     inodes.advanceDataVersion(inode);
-if (commit.hasImportRecord()) { inode.getExtrasBuilder().setImported(commit.getImportRecord()); }
+    if (commit.hasImportRecord()) {
+      inode.getExtrasBuilder().setImported(commit.getImportRecord());
+    }
     Timestamp ctime =
         commit.hasChanged() ? InodeRowUpdater.later(inode.getCtime(), commit.getChanged()) : time;
     inodes.writeResized(inode, lengthBefore, ctime);
@@ -253,9 +255,11 @@ if (commit.hasImportRecord()) { inode.getExtrasBuilder().setImported(commit.getI
       claimPreregistered(replace);
     }
     if (inode.getExtras().hasImported()
- && ImportedExtents.visibleBytes(replace.getAfterList()) < ImportedExtents.visibleBytes(replace.getBeforeList())) {
- inode.getExtrasBuilder().getImportedBuilder().setMaterialized(true); }
-chunks.putExtents(inode, replace.getIndex(), chunk, extents);
+        && ImportedExtents.visibleBytes(replace.getAfterList())
+            < ImportedExtents.visibleBytes(replace.getBeforeList())) {
+      inode.getExtrasBuilder().getImportedBuilder().setMaterialized(true);
+    }
+    chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.
     rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);

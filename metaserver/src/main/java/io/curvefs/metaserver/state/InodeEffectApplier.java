@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.slice.ImportedFiles;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.posix.Acl;
@@ -12,6 +11,7 @@ import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetTrees;
 import io.curvefs.proto.SetXattr;
+import io.curvefs.slice.ImportedFiles;
 
 /** Applies effects to an inode's existence, link count and extended attributes. */
 final class InodeEffectApplier {
@@ -36,14 +36,18 @@ final class InodeEffectApplier {
   }
 
   /**
- * Applies the effect.
- *
- * @param isPrepared whether a transaction has already checked it. Its lock does not hold back writes, which are then ordered after the unlink.
- */
-void changeLinks(ChangeLinks change, boolean isPrepared) throws StalePlanException {
+   * Applies the effect.
+   *
+   * @param isPrepared whether a transaction has already checked it. Its lock does not hold back
+   *     writes, which are then ordered after the unlink.
+   */
+  void changeLinks(ChangeLinks change, boolean isPrepared) throws StalePlanException {
     Inode.Builder inode = inodes.existing(change.getInode());
-if (change.hasIfImported() && !isPrepared && !ImportedFiles.hasRecord(inode, change.getIfImported())) {
- throw StalePlanException.conflict("the imported file has changed"); }
+    if (change.hasIfImported()
+        && !isPrepared
+        && !ImportedFiles.hasRecord(inode, change.getIfImported())) {
+      throw StalePlanException.conflict("the imported file has changed");
+    }
     int links = inode.getNlink() + change.getDelta();
     if (inode.getNlink() == 0 || links < 0) {
       throw StalePlanException.conflict("no link left");

@@ -86,11 +86,14 @@ final class InodeRowUpdater {
   }
 
   /**
- * Advances the data version, and marks an imported file as modified. The caller must write the row afterwards.
- */
+   * Advances the data version, and marks an imported file as modified. The caller must write the
+   * row afterwards.
+   */
   void advanceDataVersion(Inode.Builder inode) {
     inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), era));
-if (inode.getExtras().hasImported()) { inode.getExtrasBuilder().getImportedBuilder().setModified(true); }
+    if (inode.getExtras().hasImported()) {
+      inode.getExtrasBuilder().getImportedBuilder().setModified(true);
+    }
   }
 
   /** Writes a changed row, advancing its ctime and version. */

@@ -1,18 +1,18 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.slice.ImportedFiles;
-import io.curvefs.slice.ChunkLayout;
-import io.curvefs.proto.ImportedContent;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportedContent;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertEntries;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Xattr;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedFiles;
 import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
@@ -54,8 +54,10 @@ final class NewEntryEffects {
         shares |= chunk.getShared();
         allocated += VisibleExtents.of(chunk.getExtentsList()).allocated();
       }
-      if (entry.hasImported()) { allocated = putImportedChunks(id, entry.getImported()); }
-for (Xattr xattr : entry.getXattrsList()) {
+      if (entry.hasImported()) {
+        allocated = putImportedChunks(id, entry.getImported());
+      }
+      for (Xattr xattr : entry.getXattrsList()) {
         rows.put(
             RowKeys.xattr(fileSystem, id, xattr.getName().toByteArray()),
             xattr.getValue().toByteArray());
@@ -73,15 +75,16 @@ for (Xattr xattr : entry.getXattrsList()) {
   }
 
   /** Returns the bytes that the chunks cover. */
-private long putImportedChunks(long id, ImportedContent content) {
- long size = content.getObject().getSize();
- for (int index = 0; index < ChunkLayout.chunkCount(size); index++) {
-  rows.put(RowKeys.chunk(fileSystem, id, index), ImportedFiles.chunk(content, index).toByteArray());
- }
- return size;
-}
+  private long putImportedChunks(long id, ImportedContent content) {
+    long size = content.getObject().getSize();
+    for (int index = 0; index < ChunkLayout.chunkCount(size); index++) {
+      rows.put(
+          RowKeys.chunk(fileSystem, id, index), ImportedFiles.chunk(content, index).toByteArray());
+    }
+    return size;
+  }
 
-private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
+  private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
     long version = InodeVersionCalculator.next(0, era);
     Inode.Builder inode =
         Inode.newBuilder()
@@ -109,7 +112,9 @@ private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
               .setAcl(extras.getAcl())
               .setCapability(extras.getCapability()));
     }
-if (extras.hasImported()) { inode.getExtrasBuilder().setImported(extras.getImported()); }
+    if (extras.hasImported()) {
+      inode.getExtrasBuilder().setImported(extras.getImported());
+    }
     return inode;
   }
 }

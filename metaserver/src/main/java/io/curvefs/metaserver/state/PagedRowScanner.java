@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.proto.Extent;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -9,6 +8,7 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.AskShared;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.FindNames;
 import io.curvefs.proto.FoundName;
 import io.curvefs.proto.Garbage;
@@ -36,9 +36,9 @@ public final class PagedRowScanner {
   static final int EXTENTS_MAX = 32_768;
 
   /** An upper bound for the size of an extent that is not imported. */
-private static final int EXTENT_BYTES = 64;
+  private static final int EXTENT_BYTES = 64;
 
-private static final int INODES_MAX = 10_000;
+  private static final int INODES_MAX = 10_000;
   private static final int SLICES_MAX = 5000;
 
   /** Kept small because chunk rows may be large. */
@@ -110,16 +110,23 @@ private static final int INODES_MAX = 10_000;
     return weight(chunk);
   }
 
-private static boolean matches(Chunk chunk, ScanChunks scan) {
- List<Extent> extents = chunk.getExtentsList();
- return (scan.getSlice() == 0 || extents.stream().anyMatch(each -> each.getSlice() == scan.getSlice()))
-  && (scan.getSource() == 0 || extents.stream().anyMatch(each -> each.getImported().getSource() == scan.getSource()));
-}
+  private static boolean matches(Chunk chunk, ScanChunks scan) {
+    List<Extent> extents = chunk.getExtentsList();
+    return (scan.getSlice() == 0
+            || extents.stream().anyMatch(each -> each.getSlice() == scan.getSlice()))
+        && (scan.getSource() == 0
+            || extents.stream()
+                .anyMatch(each -> each.getImported().getSource() == scan.getSource()));
+  }
 
-/** Returns how many extents a chunk counts as in a response. Imported extents count by their size, because they include a key. */
-public static int weight(Chunk chunk) {
- return Math.max(chunk.getExtentsCount() + chunk.getBlocksCount(), chunk.getSerializedSize() / EXTENT_BYTES);
-}
+  /**
+   * Returns how many extents a chunk counts as in a response. Imported extents count by their size,
+   * because they include a key.
+   */
+  public static int weight(Chunk chunk) {
+    return Math.max(
+        chunk.getExtentsCount() + chunk.getBlocksCount(), chunk.getSerializedSize() / EXTENT_BYTES);
+  }
 
   private ScannedChunk.Holder holder(long id, int index, Chunk chunk) {
     Inode inode = rows.get(RowKeys.inode(fileSystem, id), Inode.parser());

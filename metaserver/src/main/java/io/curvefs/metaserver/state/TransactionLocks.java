@@ -98,9 +98,11 @@ public final class TransactionLocks {
     }
 
     /** Returns false while a prepared transaction is being committed. */
-boolean isEnabled() { return enabled; }
+    boolean isEnabled() {
+      return enabled;
+    }
 
-boolean isBlocked(RowView view, byte[] key) {
+    boolean isBlocked(RowView view, byte[] key) {
       byte[] holder = enabled ? view.get(RowKeys.lock(key)) : null;
       return holder != null && !Arrays.equals(holder, ownTransaction);
     }

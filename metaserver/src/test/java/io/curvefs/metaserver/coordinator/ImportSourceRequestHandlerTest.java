@@ -1,160 +1,232 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.proto.ImportSource;
-import io.curvefs.proto.Asker;
-import io.curvefs.proto.CreateFsRequest;
-import io.curvefs.proto.PutSource;
-import org.junit.jupiter.api.Timeout;
-import io.curvefs.proto.ObjectStoreConfig;
-import io.curvefs.slice.ImportSources;
-import io.curvefs.metaserver.store.WriteSet;
-import io.curvefs.proto.SetBucketRequest;
-import java.util.List;
-import io.curvefs.proto.ListFsRequest;
-import io.curvefs.metaserver.testing.MemoryRows;
-import io.curvefs.proto.JoinServer;
-import io.curvefs.proto.ServerBeatRequest;
-import io.curvefs.proto.RemoveSourceRequest;
-import org.junit.jupiter.api.Test;
-import io.curvefs.proto.Grant;
-import io.curvefs.proto.Timestamp;
-import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.PutSourceRequest;
-import io.curvefs.proto.CoordinateRequest;
-import java.util.function.IntFunction;
-import io.curvefs.proto.ServerInfo;
-import org.junit.jupiter.api.BeforeEach;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.JoinServer;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.PutSource;
+import io.curvefs.proto.PutSourceRequest;
+import io.curvefs.proto.RemoveSourceRequest;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ImportSources;
+import java.util.List;
+import java.util.function.IntFunction;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
 @Timeout(120)
 class ImportSourceRequestHandlerTest extends CoordinatorFixture {
- private static final String ENDPOINT = "http://127.0.0.1:9";
+  private static final String ENDPOINT = "http://127.0.0.1:9";
 
- private static ObjectStoreConfig.Builder store(String bucket, String secret) {
-  return ObjectStoreConfig.newBuilder().setEndpoint(ENDPOINT).setRegion("us-east-1").setBucket(bucket).setAccessKey("key").setSecretKey(secret);
- }
+  private static ObjectStoreConfig.Builder store(String bucket, String secret) {
+    return ObjectStoreConfig.newBuilder()
+        .setEndpoint(ENDPOINT)
+        .setRegion("us-east-1")
+        .setBucket(bucket)
+        .setAccessKey("key")
+        .setSecretKey(secret);
+  }
 
- private static ImportSource.Builder source(String prefix, String secret) {
-  return ImportSource.newBuilder().setPrefix(prefix).setStore(store("datasets", secret));
- }
+  private static ImportSource.Builder source(String prefix, String secret) {
+    return ImportSource.newBuilder().setPrefix(prefix).setStore(store("datasets", secret));
+  }
 
- private static CoordinateRequest.Builder putting(String fileSystem, ImportSource.Builder source) {
-  return CoordinateRequest.newBuilder().setPutSource(PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source));
- }
+  private static CoordinateRequest.Builder putting(String fileSystem, ImportSource.Builder source) {
+    return CoordinateRequest.newBuilder()
+        .setPutSource(PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source));
+  }
 
- private static CoordinateRequest.Builder removing(ImportSource source) {
-  return CoordinateRequest.newBuilder().setRemoveSource(RemoveSourceRequest.newBuilder().setFileSystem("a").setSource(source.getId()));
- }
+  private static CoordinateRequest.Builder removing(ImportSource source) {
+    return CoordinateRequest.newBuilder()
+        .setRemoveSource(
+            RemoveSourceRequest.newBuilder().setFileSystem("a").setSource(source.getId()));
+  }
 
- private static ServerInfo.Builder server(int id, int features) {
-  return ServerInfo.newBuilder().setId(id).setHost("127.0.0.1").setPort(2 * id).setFeatures(features);
- }
+  private static ServerInfo.Builder server(int id, int features) {
+    return ServerInfo.newBuilder()
+        .setId(id)
+        .setHost("127.0.0.1")
+        .setPort(2 * id)
+        .setFeatures(features);
+  }
 
- private void heartbeat(int id, int features) throws Exception {
-  ask(CoordinateRequest.newBuilder().setServerBeat(ServerBeatRequest.newBuilder().setServer(server(id, features))));
- }
+  private void heartbeat(int id, int features) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server(id, features))));
+  }
 
- private List<ImportSource> sources() throws Exception { return routing("a").getFileSystem().getSourcesList(); }
+  private List<ImportSource> sources() throws Exception {
+    return routing("a").getFileSystem().getSourcesList();
+  }
 
- @BeforeEach
- void createFileSystem() throws Exception {
-  create(CreateFsRequest.newBuilder().setName("a").setUuid("uuid-a").setObjectStore(store("own", "own-secret")));
- }
+  @BeforeEach
+  void createFileSystem() throws Exception {
+    create(
+        CreateFsRequest.newBuilder()
+            .setName("a")
+            .setUuid("uuid-a")
+            .setObjectStore(store("own", "own-secret")));
+  }
 
- @Test
- void mounts_learn_of_new_keys_and_listings_never_have_them() throws Exception {
-  int session = open("a");
-  long before = epochOfBeat(session);
-  ImportSource first = ask(putting("a", source("set/", "one"))).getSource();
-  long registered = epochOfBeat(session);
-  assertThat(registered).isGreaterThan(before);
-  assertThat(ask(putting("a", source("set/", "one"))).getSource()).isEqualTo(first);
-  assertThat(epochOfBeat(session)).isEqualTo(registered);
+  @Test
+  void mounts_learn_of_new_keys_and_listings_never_have_them() throws Exception {
+    int session = open("a");
+    long before = epochOfBeat(session);
+    ImportSource first = ask(putting("a", source("set/", "one"))).getSource();
+    long registered = epochOfBeat(session);
+    assertThat(registered).isGreaterThan(before);
+    assertThat(ask(putting("a", source("set/", "one"))).getSource()).isEqualTo(first);
+    assertThat(epochOfBeat(session)).isEqualTo(registered);
 
-  ask(putting("a", source("set/", "two")));
+    ask(putting("a", source("set/", "two")));
 
-  assertThat(epochOfBeat(session)).isGreaterThan(registered);
-  assertThat(first.getNonce().size()).isEqualTo(16);
-  assertThat(sources()).containsExactly(first.toBuilder().setStore(store("datasets", "two")).build());
-  assertThat(ask(CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance())).getFileSystems(0).getFileSystem().getSourcesList())
-   .containsExactly(first.toBuilder().clearNonce().setStore(store("datasets", "").clearAccessKey()).build());
+    assertThat(epochOfBeat(session)).isGreaterThan(registered);
+    assertThat(first.getNonce().size()).isEqualTo(16);
+    assertThat(sources())
+        .containsExactly(first.toBuilder().setStore(store("datasets", "two")).build());
+    assertThat(
+            ask(CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance()))
+                .getFileSystems(0)
+                .getFileSystem()
+                .getSourcesList())
+        .containsExactly(
+            first.toBuilder()
+                .clearNonce()
+                .setStore(store("datasets", "").clearAccessKey())
+                .build());
 
-  ask(removing(first));
-  ask(removing(first));
-  assertThat(sources()).isEmpty();
-  assertThat(ask(putting("a", source("set/", "one"))).getSource().getId()).isEqualTo(first.getId());
- }
+    ask(removing(first));
+    ask(removing(first));
+    assertThat(sources()).isEmpty();
+    assertThat(ask(putting("a", source("set/", "one"))).getSource().getId())
+        .isEqualTo(first.getId());
+  }
 
- @Test
- void inherited_keys_follow_the_file_system_and_never_reach_another_endpoint() throws Exception {
-  ImportSource.Builder elsewhere = source("set/", "given").setInheritsKeys(true);
-  elsewhere.getStoreBuilder().setEndpoint("http://127.0.0.1:10");
-  ImportSource other = ask(putting("a", elsewhere)).getSource();
-  assertThat(other.getStore().getSecretKey()).isEqualTo("given");
-  ask(removing(other));
-  assertThat(ask(putting("a", source("set/", "").setInheritsKeys(true))).getSource().getStore().getSecretKey()).isEqualTo("own-secret");
+  @Test
+  void inherited_keys_follow_the_file_system_and_never_reach_another_endpoint() throws Exception {
+    ImportSource.Builder elsewhere = source("set/", "given").setInheritsKeys(true);
+    elsewhere.getStoreBuilder().setEndpoint("http://127.0.0.1:10");
+    ImportSource other = ask(putting("a", elsewhere)).getSource();
+    assertThat(other.getStore().getSecretKey()).isEqualTo("given");
+    ask(removing(other));
+    assertThat(
+            ask(putting("a", source("set/", "").setInheritsKeys(true)))
+                .getSource()
+                .getStore()
+                .getSecretKey())
+        .isEqualTo("own-secret");
 
-  setBucket(SetBucketRequest.newBuilder().setFileSystem("a").setAccessKey("key").setSecretKey("rotated"));
-  assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("rotated");
+    setBucket(
+        SetBucketRequest.newBuilder()
+            .setFileSystem("a")
+            .setAccessKey("key")
+            .setSecretKey("rotated"));
+    assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("rotated");
 
-  setBucket(SetBucketRequest.newBuilder().setFileSystem("a").setEndpoint("http://127.0.0.1:10").setAccessKey("key").setSecretKey("moved"));
-  assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("rotated");
-  assertThat(sources().get(0).getInheritsKeys()).isFalse();
- }
+    setBucket(
+        SetBucketRequest.newBuilder()
+            .setFileSystem("a")
+            .setEndpoint("http://127.0.0.1:10")
+            .setAccessKey("key")
+            .setSecretKey("moved"));
+    assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("rotated");
+    assertThat(sources().get(0).getInheritsKeys()).isFalse();
+  }
 
- @Test
- void changes_need_a_write_token_for_the_file_system() throws Exception {
-  create("b");
-  Grant writer = Grant.newBuilder().setFileSystem(routing("a").getFileSystem().getId()).setFileSystemName("a").build();
-  Asker.Builder reader = Asker.newBuilder().setGrant(writer.toBuilder().setReadOnly(true));
-  Asker.Builder user = Asker.newBuilder().setGrant(writer);
+  @Test
+  void changes_need_a_write_token_for_the_file_system() throws Exception {
+    create("b");
+    Grant writer =
+        Grant.newBuilder()
+            .setFileSystem(routing("a").getFileSystem().getId())
+            .setFileSystemName("a")
+            .build();
+    Asker.Builder reader = Asker.newBuilder().setGrant(writer.toBuilder().setReadOnly(true));
+    Asker.Builder user = Asker.newBuilder().setGrant(writer);
 
-  ImportSource source = ask(putting("a", source("set/", "one")).setAsker(user)).getSource();
+    ImportSource source = ask(putting("a", source("set/", "one")).setAsker(user)).getSource();
 
-  assertThatThrownBy(() -> ask(putting("b", source("set/", "one")).setAsker(user))).hasMessageContaining("permission denied");
-  assertThatThrownBy(() -> ask(putting("a", source("set/", "two")).setAsker(reader))).hasMessageContaining("permission denied");
-  assertThatThrownBy(() -> ask(removing(source).setAsker(reader))).hasMessageContaining("permission denied");
-  assertThat(sources()).containsExactly(source);
- }
+    assertThatThrownBy(() -> ask(putting("b", source("set/", "one")).setAsker(user)))
+        .hasMessageContaining("permission denied");
+    assertThatThrownBy(() -> ask(putting("a", source("set/", "two")).setAsker(reader)))
+        .hasMessageContaining("permission denied");
+    assertThatThrownBy(() -> ask(removing(source).setAsker(reader)))
+        .hasMessageContaining("permission denied");
+    assertThat(sources()).containsExactly(source);
+  }
 
- @Test
- void sources_and_older_metaservers_exclude_each_other() throws Exception {
-  heartbeat(1, ServerFeatures.CURRENT);
-  heartbeat(2, ServerFeatures.BATCHES);
-  assertThat(routing("a").getImports()).isFalse();
-  assertThatThrownBy(() -> ask(putting("a", source("set/", "one")))).hasMessageContaining("upgrade 2 at 127.0.0.1:4 first");
+  @Test
+  void sources_and_older_metaservers_exclude_each_other() throws Exception {
+    heartbeat(1, ServerFeatures.CURRENT);
+    heartbeat(2, ServerFeatures.BATCHES);
+    assertThat(routing("a").getImports()).isFalse();
+    assertThatThrownBy(() -> ask(putting("a", source("set/", "one"))))
+        .hasMessageContaining("upgrade 2 at 127.0.0.1:4 first");
 
-  heartbeat(2, ServerFeatures.IMPORTS);
-  assertThat(routing("a").getImports()).isTrue();
-  ask(putting("a", source("set/", "one")));
+    heartbeat(2, ServerFeatures.IMPORTS);
+    assertThat(routing("a").getImports()).isTrue();
+    ask(putting("a", source("set/", "one")));
 
-  assertThatThrownBy(() -> heartbeat(2, ServerFeatures.BATCHES)).hasMessageContaining("the cluster has imported files");
-  JoinServer.Builder join = JoinServer.newBuilder().setServer(server(3, ServerFeatures.BATCHES));
-  assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setJoinServer(join))).hasMessageContaining("the cluster has imported files");
- }
+    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.BATCHES))
+        .hasMessageContaining("the cluster has imported files");
+    JoinServer.Builder join = JoinServer.newBuilder().setServer(server(3, ServerFeatures.BATCHES));
+    assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setJoinServer(join)))
+        .hasMessageContaining("the cluster has imported files");
+  }
 
- @Test
- void unusable_sources_are_rejected_with_the_reason() throws Exception {
-  create(onVolumes("fast", volume(1, 1 << 20)));
-  assertThatThrownBy(() -> ask(putting("fast", source("set/", "one")))).hasMessageContaining("its data is on volumes");
-  assertThatThrownBy(() -> ask(putting("a", source("uuid-a/data/", "").setStore(store("own", "one"))))).hasMessageContaining("holds the blocks");
-  assertThatThrownBy(() -> ask(putting("a", source("", "one").setStore(store("x", "one"))))).hasMessageContaining("not a valid bucket name");
-  assertThatThrownBy(() -> ask(putting("a", source("", "one").setAnonymous(true)))).hasMessageContaining("has no keys");
-  assertThatThrownBy(() -> ask(putting("a", source("p".repeat(5000), "one")))).hasMessageContaining("4096 bytes");
-  assertThat(sources()).isEmpty();
- }
+  @Test
+  void unusable_sources_are_rejected_with_the_reason() throws Exception {
+    create(onVolumes("fast", volume(1, 1 << 20)));
+    assertThatThrownBy(() -> ask(putting("fast", source("set/", "one"))))
+        .hasMessageContaining("its data is on volumes");
+    assertThatThrownBy(
+            () -> ask(putting("a", source("uuid-a/data/", "").setStore(store("own", "one")))))
+        .hasMessageContaining("holds the blocks");
+    assertThatThrownBy(() -> ask(putting("a", source("", "one").setStore(store("x", "one")))))
+        .hasMessageContaining("not a valid bucket name");
+    assertThatThrownBy(() -> ask(putting("a", source("", "one").setAnonymous(true))))
+        .hasMessageContaining("has no keys");
+    assertThatThrownBy(() -> ask(putting("a", source("p".repeat(5000), "one"))))
+        .hasMessageContaining("4096 bytes");
+    assertThat(sources()).isEmpty();
+  }
 
- @Test
- void a_colliding_id_and_one_source_too_many_are_rejected() {
-  FileSystem.Builder full = FileSystem.newBuilder().setId(1);
-  for (int id = 1; id <= ImportSources.PER_FILE_SYSTEM_MAX; id++) { full.addSources(source(id + "/", "one").setId(id)); }
-  WriteSet rows = new WriteSet(new MemoryRows());
-  CoordinatorStateMachine.put(rows, full);
-  IntFunction<String> refusal = id -> ImportSourceChanges.put(
-    PutSource.newBuilder().setFileSystem(1).setSource(source("new/", "one").setId(id)).build(), Timestamp.getDefaultInstance(), new CoordinatorTables(rows), rows).getDetail();
+  @Test
+  void a_colliding_id_and_one_source_too_many_are_rejected() {
+    FileSystem.Builder full = FileSystem.newBuilder().setId(1);
+    for (int id = 1; id <= ImportSources.PER_FILE_SYSTEM_MAX; id++) {
+      full.addSources(source(id + "/", "one").setId(id));
+    }
+    WriteSet rows = new WriteSet(new MemoryRows());
+    CoordinatorStateMachine.put(rows, full);
+    IntFunction<String> refusal =
+        id ->
+            ImportSourceChanges.put(
+                    PutSource.newBuilder()
+                        .setFileSystem(1)
+                        .setSource(source("new/", "one").setId(id))
+                        .build(),
+                    Timestamp.getDefaultInstance(),
+                    new CoordinatorTables(rows),
+                    rows)
+                .getDetail();
 
-  assertThat(refusal.apply(7)).contains("collides with that of s3://datasets/7/");
-  assertThat(refusal.apply(5000)).contains("at most 1024 sources");
- }
+    assertThat(refusal.apply(7)).contains("collides with that of s3://datasets/7/");
+    assertThat(refusal.apply(5000)).contains("at most 1024 sources");
+  }
 }

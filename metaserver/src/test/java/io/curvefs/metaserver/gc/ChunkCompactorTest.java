@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.proto.ImportedObject;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -24,6 +23,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.SetAttributes;
@@ -217,24 +217,39 @@ class ChunkCompactorTest {
   }
 
   @Test
-void writes_on_top_of_an_imported_extent_are_compacted_without_reading_or_splitting_it() throws Exception {
- truncate(0);
- ImportedObject object = ImportedObject.newBuilder().setSource(1).setKey("k").setSize(32 << 20).setEtag("e").build();
- Extent imported = Extent.newBuilder().setLength(32 << 20).setSlice(77).setSliceLength(32 << 20).setImported(object).build();
- Extent hole = Extent.newBuilder().setChunkOffset(4096).setLength(100).build();
- local.apply(Effect.newBuilder().setCommitExtents(CommitExtents.newBuilder().setInode(FILE.value()).setLength(32 << 20)
-   .addChunks(ChunkExtents.newBuilder().addExtents(imported).addExtents(hole))));
- for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) { commit(100 + i); }
+  void writes_on_top_of_an_imported_extent_are_compacted_without_reading_or_splitting_it()
+      throws Exception {
+    truncate(0);
+    ImportedObject object =
+        ImportedObject.newBuilder().setSource(1).setKey("k").setSize(32 << 20).setEtag("e").build();
+    Extent imported =
+        Extent.newBuilder()
+            .setLength(32 << 20)
+            .setSlice(77)
+            .setSliceLength(32 << 20)
+            .setImported(object)
+            .build();
+    Extent hole = Extent.newBuilder().setChunkOffset(4096).setLength(100).build();
+    local.apply(
+        Effect.newBuilder()
+            .setCommitExtents(
+                CommitExtents.newBuilder()
+                    .setInode(FILE.value())
+                    .setLength(32 << 20)
+                    .addChunks(ChunkExtents.newBuilder().addExtents(imported).addExtents(hole))));
+    for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
+      commit(100 + i);
+    }
 
- compact();
- collect();
+    compact();
+    collect();
 
- assertThat(chunk().getExtentsList()).hasSize(3).startsWith(imported, hole);
- assertThat(chunk().getExtents(2).getLength()).isEqualTo(ChunkCompactor.EXTENTS_MIN * LENGTH);
- assertThat(bucket.keys()).isEqualTo(inUse()).hasSize(1);
-}
+    assertThat(chunk().getExtentsList()).hasSize(3).startsWith(imported, hole);
+    assertThat(chunk().getExtents(2).getLength()).isEqualTo(ChunkCompactor.EXTENTS_MIN * LENGTH);
+    assertThat(bucket.keys()).isEqualTo(inUse()).hasSize(1);
+  }
 
-@Test
+  @Test
   void islands_that_stay_as_many_are_not_copied() throws Exception {
     whenWritten =
         () -> {

@@ -69,19 +69,20 @@ class RaftGroupLogStorageTest {
   }
 
   @Test
-void import_sources_raise_the_version_to_five_for_good() throws Exception {
- try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
-  store.recordImports();
-  store.preventDowngrade(true);
- }
- SharedRaftLogStore.open(directory).close();
+  void import_sources_raise_the_version_to_five_for_good() throws Exception {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      store.recordImports();
+      store.preventDowngrade(true);
+    }
+    SharedRaftLogStore.open(directory).close();
 
- try (Options options = new Options(); RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-  assertThat(db.get(RaftLogKeys.format())).containsExactly(5);
- }
-}
+    try (Options options = new Options();
+        RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
+      assertThat(db.get(RaftLogKeys.format())).containsExactly(5);
+    }
+  }
 
-@Test
+  @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
       int number = store.create(new RaftLogHeader(new RaftGroupId(1), 1));

@@ -28,14 +28,14 @@ class SliceIdGeneratorTest {
   }
 
   @Test
-void a_range_never_wraps_around_or_overlaps_the_next() throws ErrorCodeException {
- SliceIdGenerator ids = new SliceIdGenerator(() -> SESSION, 0xFFFF_FFFFL - 15);
- assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 0xFFFF_FFFFL - 14));
- assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 6));
- assertThat(ids.next()).isEqualTo(SliceId.of(SESSION, 16));
-}
+  void a_range_never_wraps_around_or_overlaps_the_next() throws ErrorCodeException {
+    SliceIdGenerator ids = new SliceIdGenerator(() -> SESSION, 0xFFFF_FFFFL - 15);
+    assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 0xFFFF_FFFFL - 14));
+    assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 6));
+    assertThat(ids.next()).isEqualTo(SliceId.of(SESSION, 16));
+  }
 
-@Test
+  @Test
   void all_are_of_the_session_wherever_the_counter_begins() throws ErrorCodeException {
     assertThat(some(0xFFFF_FFFFL - 500)).allMatch(id -> id.value() >>> 32 == SESSION.value());
   }
