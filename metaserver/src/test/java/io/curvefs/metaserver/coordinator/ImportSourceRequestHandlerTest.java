@@ -30,7 +30,8 @@ import org.junit.jupiter.api.Timeout;
 
 @Timeout(120)
 class ImportSourceRequestHandlerTest extends CoordinatorFixture {
-  private static final String ENDPOINT = "http://127.0.0.1:9";
+  private static final String UUID = "00000000-0000-4000-8000-000000000001";
+private static final String ENDPOINT = "http://127.0.0.1:9";
 
   private static ObjectStoreConfig.Builder store(String bucket, String secret) {
     return ObjectStoreConfig.newBuilder()
@@ -79,7 +80,7 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     create(
         CreateFsRequest.newBuilder()
             .setName("a")
-            .setUuid("uuid-a")
+            .setUuid(UUID)
             .setObjectStore(store("own", "own-secret")));
   }
 
@@ -195,7 +196,7 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     assertThatThrownBy(() -> ask(putting("fast", source("set/", "one"))))
         .hasMessageContaining("its data is on volumes");
     assertThatThrownBy(
-            () -> ask(putting("a", source("uuid-a/data/", "").setStore(store("own", "one")))))
+            () -> ask(putting("a", source(UUID + "/data/", "").setStore(store("own", "one")))))
         .hasMessageContaining("holds the blocks");
     assertThatThrownBy(() -> ask(putting("a", source("", "one").setStore(store("x", "one")))))
         .hasMessageContaining("not a valid bucket name");
