@@ -121,7 +121,8 @@ class SourceCommandTest extends InspectionFixture {
     assertThat(table.out()).contains(URL, s3.endpoint());
     for (Said said :
         List.of(wrong, part, right, json, table, curvefs("fs", "info", fileSystem, "--json"))) {
-      assertThat(said.out() + said.err()).doesNotContain("first-secret", "second-secret", "wrong-secret", "second-key");
+      assertThat(said.out() + said.err())
+          .doesNotContain("first-secret", "second-secret", "wrong-secret", "second-key");
     }
   }
 

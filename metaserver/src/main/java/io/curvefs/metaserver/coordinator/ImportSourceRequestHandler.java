@@ -134,7 +134,8 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
   private static void requireOutsideFileSystems(CoordinatorTables tables, ImportSource source)
       throws ErrorCodeException {
     for (FileSystem fileSystem : tables.fileSystems()) {
-      if (source.getStore().getBucket().equals(fileSystem.getObjectStore().getBucket()) && source.getPrefix().startsWith(ObjectKeys.prefix(fileSystem.getUuid()))) {
+      if (source.getStore().getBucket().equals(fileSystem.getObjectStore().getBucket())
+          && source.getPrefix().startsWith(ObjectKeys.prefix(fileSystem.getUuid()))) {
         throw new ErrorCodeException(
             ErrorCode.BAD_OBJECT_STORE,
             ImportSources.url(source)

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(120)
 class ImportSourceRequestHandlerTest extends CoordinatorFixture {
   private static final String UUID = "00000000-0000-4000-8000-000000000001";
-private static final String ENDPOINT = "http://127.0.0.1:9";
+  private static final String ENDPOINT = "http://127.0.0.1:9";
 
   private static ObjectStoreConfig.Builder store(String bucket, String secret) {
     return ObjectStoreConfig.newBuilder()
@@ -126,7 +126,7 @@ private static final String ENDPOINT = "http://127.0.0.1:9";
     assertThat(other.getStore().getSecretKey()).isEqualTo("given");
     ask(removing(other));
     assertThat(
-            ask(putting("a", source("set/", "").setInheritsKeys(true)))
+            ask(putting("a", source("set/", "stale").setInheritsKeys(true)))
                 .getSource()
                 .getStore()
                 .getSecretKey())
