@@ -4,4 +4,9 @@ package io.curvefs.cache;
 public sealed interface DiskCacheEntryId permits SliceBlockId, FileContentVersionId {
   /** Returns the content size in bytes. */
   long bytes();
+
+  /** Returns an equal id that retains no other object, for indexes with millions of entries. */
+  default DiskCacheEntryId asKey() {
+    return this;
+  }
 }

@@ -1,13 +1,19 @@
 package io.curvefs.cache;
 
+import io.curvefs.proto.ImportedObject;
+import org.jspecify.annotations.Nullable;
+
 /**
  * Identifies a block: up to 4 MiB of immutable file data.
  *
  * @param slice id of the slice that the block belongs to, 0 or more
  * @param index position of the block within its slice, 0 or more
  * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
+ * @param imported where the {@link CacheMissBlockLoader} finds an imported slice; null for other
+ *     slices. Not part of the identity, because a slice id stands for one version of one object.
  */
-public record SliceBlockId(long slice, int index, int length) implements DiskCacheEntryId {
+public record SliceBlockId(long slice, int index, int length, @Nullable ImportedObject imported)
+    implements DiskCacheEntryId {
   /** Maximum block size: 4 MiB. */
   public static final int BYTES_MAX = 4 << 20;
 
@@ -17,9 +23,31 @@ public record SliceBlockId(long slice, int index, int length) implements DiskCac
     }
   }
 
+  public SliceBlockId(long slice, int index, int length) {
+    this(slice, index, length, null);
+  }
+
   @Override
   public long bytes() {
     return length;
+  }
+
+  @Override
+  public SliceBlockId asKey() {
+    return imported == null ? this : new SliceBlockId(slice, index, length);
+  }
+
+  @Override
+  public boolean equals(Object other) {
+    return other instanceof SliceBlockId that
+        && slice == that.slice
+        && index == that.index
+        && length == that.length;
+  }
+
+  @Override
+  public int hashCode() {
+    return (Long.hashCode(slice) * 31 + index) * 31 + length;
   }
 
   /** The block's name in file names and logs: {@code <slice>_<index>_<length>}, decimal. */

@@ -196,11 +196,11 @@ final class DiskCacheIndex {
   /** Adds an entry as the most recently used. */
   @GuardedBy("this")
   private DiskIndexEntry add(DiskCacheEntryId id) {
-    DiskIndexEntry entry = new DiskIndexEntry(id);
+    DiskIndexEntry entry = new DiskIndexEntry(id.asKey());
     entry.lastUse = sketch.now();
     entry.lastSeenScan = scanNumber;
     entry.linkOlderThan(sentinel);
-    shardOf(id).put(id, entry);
+    shardOf(id).put(entry.id(), entry);
     blocks++;
     files += weight(id);
     bytes += chargedBytes(id);

@@ -103,7 +103,7 @@ final class FrequencySketch {
     } else if (lastUses.size() >= samplesMax) {
       lastUses.remove(lastUses.keySet().iterator().next());
     }
-    lastUses.put(id, now);
+    lastUses.put(id.asKey(), now);
   }
 
   /**

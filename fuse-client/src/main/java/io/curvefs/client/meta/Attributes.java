@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  *     directory; empty for the file system's default
  * @param generation the generation, which distinguishes this inode from one that had the same id
  *     before metadata was restored from a backup
+ * @param extras lacks the import record if the attributes come from the metadata cache
  */
 public record Attributes(
     InodeId id,

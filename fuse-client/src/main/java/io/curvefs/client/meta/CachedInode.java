@@ -89,16 +89,19 @@ final class CachedInode extends CachedValue {
             .signed(of.dataVersion() - of.version())
             .signed(of.allocated() - of.length())
             .signed(of.generation() - (of.version() >>> GENERATION_SHIFT));
+    // Only commands need an import record, and they read it from the metaserver.
+    InodeExtras extras =
+        of.extras().hasImported() ? of.extras().toBuilder().clearImported().build() : of.extras();
     if (of.rdev() != 0
         || !of.symlinkTarget().isEmpty()
         || of.parent() != 0
         || !of.poolSet().isEmpty()
-        || of.extras().getSerializedSize() > 0) {
+        || extras.getSerializedSize() > 0) {
       out.signed(of.rdev())
           .bytes(of.symlinkTarget().toByteArray())
           .unsigned(of.parent())
           .bytes(of.poolSet().getBytes(StandardCharsets.UTF_8))
-          .bytes(of.extras().toByteArray());
+          .bytes(extras.toByteArray());
     }
     return out.toBytes();
   }
@@ -163,19 +166,15 @@ final class CachedInode extends CachedValue {
   }
 
   boolean hasChunks() {
-    return chunks.length > 0; // chunks_known is at least 1, so the message is never empty
+    return chunks.length > 0;
   }
 
-  FileChunks chunks() {
-    try {
-      return FileChunks.parseFrom(chunks);
-    } catch (InvalidProtocolBufferException e) {
-      throw new IllegalStateException("written by this process", e);
-    }
+  FileChunks chunks(FirstChunksCodec codec) {
+    return codec.decode(chunks);
   }
 
-  void setChunks(FileChunks first, long requestedAt) {
-    chunks = (first.hasInode() ? first.toBuilder().clearInode().build() : first).toByteArray();
+  void setChunks(FirstChunksCodec codec, FileChunks first, long requestedAt) {
+    chunks = codec.encode(first);
     chunksRequestedAt = requestedAt;
   }
 

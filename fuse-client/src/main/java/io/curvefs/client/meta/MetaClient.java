@@ -231,6 +231,11 @@ public final class MetaClient implements AutoCloseable {
     return sessions.latestRouting(deadline()).getFileSystem();
   }
 
+  /** Updates {@link #fileSystem} now, instead of after the next heartbeat. */
+  public void refreshFileSystem() throws ErrorCodeException {
+    routes.refresh();
+  }
+
   /**
    * Sets the listener for the memcached servers that the file system's mounts share, replacing any
    * previous listener. It is called immediately with the current list, which is empty if there are

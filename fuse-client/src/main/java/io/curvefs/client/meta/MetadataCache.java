@@ -51,6 +51,7 @@ public final class MetadataCache {
   private final CacheSpace space;
   private final CacheExpiry expiry;
   private final InodeMap<CachedInode> inodes;
+  private final FirstChunksCodec chunksCodec;
   private final DirectoryListingCache directories;
 
   /**
@@ -75,6 +76,7 @@ public final class MetadataCache {
     this.space = new CacheSpace(options.knownFiles(), FILE_BYTES);
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeMap<>(space, CachedInode::encode, CachedInode::new, null);
+    this.chunksCodec = new FirstChunksCodec(options.knownFiles());
     this.directories = new DirectoryListingCache(options, space, expiry);
   }
 
@@ -481,7 +483,7 @@ public final class MetadataCache {
     next.requestSequence = requestSequence;
     next.cachedSequence = sequence.incrementAndGet();
     if (chunks != null && mayCacheChunks(leased)) {
-      next.setChunks(chunks.chunks, openNanos == 0 ? 0 : chunks.requestedAt);
+      next.setChunks(chunksCodec, chunks.chunks, openNanos == 0 ? 0 : chunks.requestedAt);
     }
     return inodes.updateWithoutAdmission(
         inode,
@@ -564,7 +566,9 @@ public final class MetadataCache {
     boolean isLeased = expiry.isHeld(known.chunksEpoch);
     return isLeased || areChunksFresh(known)
         ? new NamespaceClient.OpenedInode(
-            known.attributes(file), known.chunks(), isLeased ? now : known.chunksRequestedAt)
+            known.attributes(file),
+            known.chunks(chunksCodec),
+            isLeased ? now : known.chunksRequestedAt)
         : null;
   }
 

@@ -51,6 +51,10 @@ final class MountRoutingTable {
     refresher = newRefresher;
   }
 
+  void refresh() throws ErrorCodeException {
+    refresher.refresh();
+  }
+
   void update(Routing latest) {
     routing = latest;
   }

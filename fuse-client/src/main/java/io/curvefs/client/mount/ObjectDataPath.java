@@ -15,6 +15,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
@@ -28,6 +29,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -104,7 +106,11 @@ final class ObjectDataPath implements DataPath {
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
       CacheMissBlockLoader bucket = ObjectFileIoProvider.source(objects, fileSystem.getUuid());
-      CacheMissBlockLoader source = journal == null ? bucket : Writeback.source(journal, bucket);
+      CacheMissBlockLoader source =
+          new ImportedBlockLoader(
+              namespace.meta(),
+              opened(new SourceBuckets(this.fileSystem, limits(options), store.metrics())),
+              journal == null ? bucket : Writeback.source(journal, bucket));
       MemoryTier memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
       TieredCacheOptions tiers =
@@ -217,8 +223,7 @@ final class ObjectDataPath implements DataPath {
   private static ObjectStore bucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {
-    S3ConnectionLimits limits =
-        S3ConnectionLimits.forMount().withTotalTimeout(options.objectStoreMax());
+    S3ConnectionLimits limits = limits(options);
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
         S3ObjectStore.open(location, limits.withTotalTimeout(options.startMax()))) {
@@ -235,6 +240,10 @@ final class ObjectDataPath implements DataPath {
           e);
     }
     return S3ObjectStore.open(location, limits);
+  }
+
+  private static S3ConnectionLimits limits(MountOptions options) {
+    return S3ConnectionLimits.forMount().withTotalTimeout(options.objectStoreMax());
   }
 
   private static List<WeightedMemcachedAddress> members(List<CacheServer> servers) {

@@ -1,5 +1,7 @@
 package io.curvefs.client.testing;
 
+import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.client.file.object.ImportedBlockLoader;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.CacheStatistics;
@@ -52,6 +54,7 @@ public final class LocalMount implements AutoCloseable {
   public final PagePool pool;
   public final DirtyMemoryLimiter buffer;
   private final TieredBlockCache cache;
+  private final SourceBuckets sources;
   private final Journal journal;
 
   public LocalMount(LocalCluster cluster, String fileSystem) throws IOException {
@@ -159,6 +162,7 @@ public final class LocalMount implements AutoCloseable {
                 new SecureRandom(),
                 () -> {});
     CacheMissBlockLoader source = ObjectFileIoProvider.source(objects, meta.fileSystem().getUuid());
+    sources = new SourceBuckets(meta::fileSystem, S3ConnectionLimits.DEFAULTS, objects.metrics());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
     cache =
         new TieredBlockCache(
@@ -166,7 +170,8 @@ public final class LocalMount implements AutoCloseable {
             new MemoryTier(pool, memoryCacheBytes / 2, memoryCacheBytes / 2, System::nanoTime),
             null,
             null,
-            journal == null ? source : Writeback.source(journal, source),
+            new ImportedBlockLoader(
+                meta, sources, journal == null ? source : Writeback.source(journal, source)),
             TieredCacheOptions.DEFAULTS);
     buffer = new DirtyMemoryLimiter(pool, writeBufferBytes);
     Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
@@ -231,6 +236,7 @@ public final class LocalMount implements AutoCloseable {
       journal.close();
     }
     cache.close();
+    sources.close();
     objects.close();
     meta.close();
     long until = System.nanoTime() + PUTS_END_MAX.toNanos();

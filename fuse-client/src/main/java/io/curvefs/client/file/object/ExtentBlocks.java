@@ -17,7 +17,10 @@ final class ExtentBlocks {
   static SliceBlockId at(Extent extent, int sliceOffset) {
     int index = sliceOffset / ChunkLayout.BLOCK_BYTES;
     return new SliceBlockId(
-        extent.getSlice(), index, ChunkLayout.blockLength(extent.getSliceLength(), index));
+        extent.getSlice(),
+        index,
+        ChunkLayout.blockLength(extent.getSliceLength(), index),
+        extent.hasImported() ? extent.getImported() : null);
   }
 
   /** Returns the file range that a block of an extent would cover if no newer extent hid it. */

@@ -11,11 +11,11 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.ReferencedObjectSet;
-import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Lists the blocks of committed files, for callers that transfer whole files. The files are not
@@ -111,9 +111,10 @@ public final class FileBlockLister {
                 ? ExtentBlocks.wholeOnly(extents, (int) Math.min(ChunkLayout.CHUNK_BYTES, left))
                 : List.of();
         if (whole.isEmpty()) {
-          ReferencedObjectSet.of(VisibleExtents.of(extents).flattened())
-              .forEach(
-                  (slice, block, length) -> blocks.add(new SliceBlockId(slice, block, length)));
+          Set<SliceBlockId> distinct = new LinkedHashSet<>();
+          ExtentBlocks.within(
+              extents, 0, ChunkLayout.CHUNK_BYTES, (piece, block) -> distinct.add(block));
+          blocks.addAll(distinct);
         } else {
           blocks.addAll(whole);
           at += whole.stream().mapToLong(SliceBlockId::length).sum();

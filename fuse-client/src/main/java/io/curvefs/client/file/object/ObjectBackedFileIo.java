@@ -61,7 +61,7 @@ public final class ObjectBackedFileIo implements FileIo {
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader);
-    this.reader = new ObjectFileReader(store, written, chunks, readAhead);
+    this.reader = new ObjectFileReader(store, inode, written, chunks, readAhead);
   }
 
   @Override

@@ -6,7 +6,9 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
@@ -15,13 +17,18 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Reads one file by overlaying three layers: committed extents, then blocks being uploaded, then
  * dirty data. Thread-safe.
  */
 final class ObjectFileReader {
+  private static final Logger log = LoggerFactory.getLogger(ObjectFileReader.class);
+
   /** Blocks up to this size are always fetched whole. */
   private static final int SMALL_BLOCK_BYTES = 256 << 10;
 
@@ -34,9 +41,13 @@ final class ObjectFileReader {
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
 
   private final ObjectIoContext store;
+  private final InodeId inode;
   private final UncommittedFileWrites state;
   private final FileExtentCache chunks;
   private final FileReadAhead readAhead;
+
+  /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
+  private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
 
   /** One read, with the read-ahead advice from its stream. */
   private record ReadContext(
@@ -44,11 +55,13 @@ final class ObjectFileReader {
 
   ObjectFileReader(
       ObjectIoContext store,
+      InodeId inode,
       UncommittedFileWrites state,
       FileExtentCache chunks,
       FileReadAhead readAhead) {
     this.readAhead = readAhead;
     this.store = store;
+    this.inode = inode;
     this.state = state;
     this.chunks = chunks;
   }
@@ -76,6 +89,11 @@ final class ObjectFileReader {
           throw e;
         }
         chunks.invalidate();
+      } catch (ImportedReadException e) {
+        chunks.invalidate(); // the file may have been materialized, and its source given up
+        if (attempt == ATTEMPTS || needsSlice(e.slice(), offset, length)) {
+          throw reported(e);
+        }
       }
     }
     for (DirtyBlocks.DirtyDataCopy part : dirty) {
@@ -86,6 +104,32 @@ final class ObjectFileReader {
     }
     dst.position(from + length);
     return length;
+  }
+
+  private boolean needsSlice(long slice, long offset, int length) throws ErrorCodeException {
+    long end = offset + length;
+    for (long at = offset; at < end; ) {
+      int from = ChunkLayout.chunkOffset(at);
+      int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (end - at));
+      if (VisibleExtents.of(extents(ChunkLayout.chunkIndex(at))).extentsIn(from, to).stream()
+          .anyMatch(piece -> piece.getSlice() == slice)) {
+        return true;
+      }
+      at += to - from;
+    }
+    return false;
+  }
+
+  /** Converts a changed or deleted source object to ESTALE, which only this method logs. */
+  private IOException reported(ImportedReadException failure) {
+    if (!failure.isStale()) {
+      return failure;
+    }
+    String message = String.valueOf(failure.getMessage());
+    if (!hasLoggedStale.getAndSet(true)) {
+      log.error("reading inode {} fails with ESTALE: {}", inode, message);
+    }
+    return new ErrorCodeException(ErrorCode.ESTALE, message);
   }
 
   /** See {@link io.curvefs.client.file.FileIo#borrow}. */

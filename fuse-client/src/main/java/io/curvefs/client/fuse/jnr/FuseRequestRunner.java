@@ -60,7 +60,8 @@ final class FuseRequestRunner {
       if (errno == ErrorCode.ENOENT.code() && operation.targetsNamedInode()) {
         errno = ErrorCode.ESTALE.code();
       }
-      if (errno == ErrorCode.ESTALE.code()) {
+      // Linux retries only system calls that take a path.
+      if (errno == ErrorCode.ESTALE.code() && operation != FuseOperation.READ) {
         paths.startRetryPeriod();
         retrying.put(replies.callerThread(request), true);
       }
