@@ -12,10 +12,13 @@ import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportedContent;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.slice.ImportedFiles;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -78,6 +81,18 @@ final class CacheFixture {
         .addChunks(IndexedChunk.newBuilder().setChunk(Chunk.newBuilder().addExtents(extent)))
         .setChunksKnown(1)
         .build();
+  }
+
+  static FileChunks importedChunks(long firstSlice, ImportedObject object) {
+    ImportedContent content =
+        ImportedContent.newBuilder().setObject(object).setFirstSlice(firstSlice).build();
+    int count = ImportedFiles.sliceCount(object.getSize());
+    FileChunks.Builder chunks = FileChunks.newBuilder().setChunksKnown(count);
+    for (int index = 0; index < count; index++) {
+      chunks.addChunks(
+          IndexedChunk.newBuilder().setIndex(index).setChunk(ImportedFiles.chunk(content, index)));
+    }
+    return chunks.build();
   }
 
   /** Caches a page that is not the last. */

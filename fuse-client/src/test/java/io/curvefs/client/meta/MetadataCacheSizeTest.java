@@ -6,13 +6,16 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.vfs.KernelCacheFixture;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.IntStream;
@@ -86,8 +89,37 @@ class MetadataCacheSizeTest {
   @ParameterizedTest
   @ValueSource(ints = {1_000, 100_000})
   void a_listed_and_opened_file_takes_at_most_200_bytes(int filesPerDirectory) {
+    assertThat(heapPerFile(filesPerDirectory, false)).isBetween(100L, 200L);
+  }
+
+  @Test
+  void an_imported_file_takes_at_most_230_bytes() {
+    assertThat(heapPerFile(1_000, true)).isBetween(100L, 230L);
+  }
+
+  private Inode importedInode(int file) {
+    Timestamp modified = Timestamp.newBuilder().setSeconds(ERA - 1_000_000 - file).build();
+    Inode.Builder inode = inode(file).toBuilder().setMtime(modified).setAtime(modified);
+    inode.getExtrasBuilder().getImportedBuilder().setKeyHash(file + 1).setVersionHash(file + 1);
+    return inode.build();
+  }
+
+  private FileChunks importedChunks(int file, long length) {
+    byte[] md5 = new byte[16];
+    random.nextBytes(md5);
+    return CacheFixture.importedChunks(
+        (long) ERA << 32 | file,
+        ImportedObject.newBuilder()
+            .setSource(ERA)
+            .setKey("train/n0144" + file / 1_000 + "/" + name(file).toStringUtf8())
+            .setSize(length)
+            .setEtag(HexFormat.of().formatHex(md5))
+            .build());
+  }
+
+  private long heapPerFile(int filesPerDirectory, boolean imported) {
     int files = 100_000;
-    CacheFixture fixture = leased(files);
+    CacheFixture fixture = leased(imported ? files * 6 / 5 : files);
     MetadataCache cache = fixture.cache;
     KernelCacheFixture kernel = new KernelCacheFixture(files);
     for (int first = 0; first < files; first += 1_000) {
@@ -96,7 +128,8 @@ class MetadataCacheSizeTest {
       ReadReply.Builder page =
           ReadReply.newBuilder().setEnd((first + 1_000) % filesPerDirectory == 0);
       for (int file = first; file < first + 1_000; file++) {
-        page.addEntries(CacheFixture.entry(name(file), inode(file)));
+        page.addEntries(
+            CacheFixture.entry(name(file), imported ? importedInode(file) : inode(file)));
       }
       try (DirectoryRead read = fixture.names.beginPage(directory, after, false)) {
         cache.putPage(
@@ -104,11 +137,14 @@ class MetadataCacheSizeTest {
       }
     }
     for (int file : shuffled(0, files)) {
-      Attributes attributes = Attributes.of(inode(file));
+      Attributes attributes = Attributes.of(imported ? importedInode(file) : inode(file));
       cache.putFile(
           attributes,
           new MetadataCache.FirstChunks(
-              CacheFixture.chunks((long) ERA << 32 | file, (int) attributes.length()), 0),
+              imported
+                  ? importedChunks(file, attributes.length())
+                  : CacheFixture.chunks((long) ERA << 32 | file, (int) attributes.length()),
+              0),
           fixture.leases.stamp(CacheFixture.GROUP),
           cache.currentSequence());
       kernel.read(attributes);
@@ -123,7 +159,7 @@ class MetadataCacheSizeTest {
     kernel.clear();
     long bytesPerFile = (full - usedHeap()) / files;
     assertThat(cache.bytes()).isZero();
-    assertThat(bytesPerFile).isBetween(100L, 200L);
+    return bytesPerFile;
   }
 
   private static boolean isHit(CacheFixture fixture, InodeId directory, int file) {

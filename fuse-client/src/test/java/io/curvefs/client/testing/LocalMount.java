@@ -1,7 +1,5 @@
 package io.curvefs.client.testing;
 
-import io.curvefs.objectstore.s3.SourceBuckets;
-import io.curvefs.client.file.object.ImportedBlockLoader;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.CacheStatistics;
@@ -11,6 +9,7 @@ import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
@@ -25,6 +24,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -204,8 +204,12 @@ public final class LocalMount implements AutoCloseable {
     }
   }
 
-  public void dropCaches() throws IOException {
+  public void dropBlocks() throws IOException {
     cache.dropAll();
+  }
+
+  public void dropCaches() throws IOException {
+    dropBlocks();
     vfs.invalidateCaches();
   }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.Crowd;
+import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.id.InodeId;
@@ -35,7 +36,10 @@ class ShuffledEpochsTest {
   /** Few files have data, because uploads would take most of the test's time. */
   private static final int FILES_PER_UPLOAD = 25;
 
+  private static final int IMPORTED_FILES = 200;
+
   private static LocalCluster cluster;
+  private static ImportedDataset dataset;
 
   private final Random random = new Random(1);
 
@@ -61,11 +65,19 @@ class ShuffledEpochsTest {
             vfs.release(handle);
           });
     }
+    cluster.createFileSystem("imported");
+    dataset = new ImportedDataset(cluster, "imported");
+    dataset.addAll(
+        IntStream.range(0, IMPORTED_FILES)
+            .mapToObj(file -> name(file).toStringUtf8())
+            .map(name -> dataset.objects.put(ImportedDataset.PREFIX + "train/" + name, name))
+            .toList());
     Thread.sleep(3_100); // an inode that has just changed is not leased
   }
 
   @AfterAll
-  static void stopCluster() {
+  static void stopCluster() throws IOException {
+    dataset.close();
     cluster.close();
   }
 
@@ -73,7 +85,7 @@ class ShuffledEpochsTest {
     return ByteString.copyFromUtf8("n01440764_" + number + "_of_a_dataset_with_long_names.JPEG");
   }
 
-  private static LocalMount mount(int knownFiles) throws Exception {
+  private static LocalMount mount(String fileSystem, int knownFiles) throws Exception {
     Duration second = Duration.ofSeconds(1);
     MetaOptions options =
         new MetaOptions(
@@ -85,7 +97,8 @@ class ShuffledEpochsTest {
             knownFiles,
             true,
             null);
-    LocalMount mount = new LocalMount(cluster, "fs", options, 64 << 20, UnaryOperator.identity());
+    LocalMount mount =
+        new LocalMount(cluster, fileSystem, options, 64 << 20, UnaryOperator.identity());
     mount.vfs.paths().track((parent, name) -> true);
     while (!mount.namespace.isLeased(InodeId.ROOT, name(0))) {
       mount.namespace.fetchChild(InodeId.ROOT, name(0));
@@ -129,17 +142,41 @@ class ShuffledEpochsTest {
 
   @Test
   void the_second_epoch_over_a_dataset_that_fits_sends_no_request() throws Exception {
-    try (LocalMount mount = mount(2 * FILES)) {
+    try (LocalMount mount = mount("fs", 2 * FILES)) {
       assertThat(epoch(mount).stream().mapToInt(cost -> cost).sum()).isLessThan(FILES / 5);
       Thread.sleep(1_100); // only leases may serve the next epoch
       assertThat(epoch(mount)).containsOnly(0);
     }
   }
 
+  private static void readImportedFiles(Vfs vfs) throws IOException {
+    for (int file = 0; file < IMPORTED_FILES; file++) {
+      long handle = vfs.open(lookUp(vfs, vfs.root(), name(file)), Vfs.OpenMode.READ, 1).handle();
+      ByteBuffer data = ByteBuffer.allocate(100);
+      vfs.read(handle, 0, data);
+      vfs.release(handle);
+      assertThat(ByteString.copyFrom(data.flip())).isEqualTo(name(file));
+    }
+  }
+
+  @Test
+  void the_second_epoch_over_imported_files_finds_their_objects_without_a_request()
+      throws Exception {
+    try (LocalMount mount = mount("imported", FILES)) {
+      readImportedFiles(mount.vfs);
+      Thread.sleep(1_100); // only leases may serve the next epoch
+      mount.dropBlocks();
+      double before = requests(mount);
+      readImportedFiles(mount.vfs);
+      assertThat(requests(mount)).isEqualTo(before);
+      assertThat(mount.cacheStatistics().sourceLoads()).isEqualTo(2 * IMPORTED_FILES);
+    }
+  }
+
   @Test
   void a_miss_in_a_dataset_that_does_not_fit_costs_one_request_and_no_prefetch() throws Exception {
     int knownFiles = FILES * 2 / 5;
-    try (LocalMount mount = mount(knownFiles)) {
+    try (LocalMount mount = mount("fs", knownFiles)) {
       epoch(mount);
       epoch(mount);
       double prefetches = mount.requests("GET_FILES") + mount.requests("LIST_DIRECTORY");
