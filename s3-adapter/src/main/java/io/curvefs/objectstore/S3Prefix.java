@@ -20,7 +20,7 @@ public record S3Prefix(String bucket, String prefix) {
   /** Parses a URL. As in the AWS tools, the prefix is taken literally and is not URL-decoded. */
   public static S3Prefix parse(String url) {
     Matcher parts = URL.matcher(url);
-    if (url.matches("(?s)[^/]*//[^/]*@.*")) {
+    if (url.matches("(?s)[^/]*//[^/]*(:.*)?@.*")) {
       throw new IllegalArgumentException(
           "the URL must not contain credentials: pass them with --access-key and --secret-key");
     }

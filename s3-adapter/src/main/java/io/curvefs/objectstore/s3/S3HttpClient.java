@@ -205,11 +205,15 @@ final class S3HttpClient {
    * @param query the ListObjectsV2 parameters, by name
    */
   ListObjectsResult list(SortedMap<String, String> query, Duration timeLeft) throws IOException {
+    return new ListObjectsResult(queryBucket(query, timeLeft));
+  }
+
+  /** Sends a GET with these parameters to the bucket itself, and returns the response's body. */
+  byte[] queryBucket(SortedMap<String, String> query, Duration timeLeft) throws IOException {
     StringJoiner text = new StringJoiner("&");
     query.forEach((name, value) -> text.add(name + "=" + BucketUrl.encoded(value, false)));
     Request request = new Request(Verb.LIST, bucket.pathOfBucket(), text.toString(), List.of());
-    return new ListObjectsResult(
-        send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX)));
+    return send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX));
   }
 
   private <T> T send(
