@@ -31,7 +31,7 @@ public record S3Location(
       throw new IllegalArgumentException(
           "'"
               + bucket
-              + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes): check --bucket");
+              + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes): check --bucket or the s3:// URL");
     }
     if (!REGION.matcher(region).matches()) {
       throw new IllegalArgumentException(

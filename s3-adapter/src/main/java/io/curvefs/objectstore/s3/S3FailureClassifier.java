@@ -128,7 +128,7 @@ final class S3FailureClassifier {
     if (code.equals("NoSuchBucket")) {
       return new ObjectStoreException(
           Kind.NO_SUCH_BUCKET,
-          "bucket '%s' does not exist at %s: create it, or name another with --bucket"
+          "bucket '%s' does not exist at %s: create it, or name another with --bucket or in the s3:// URL"
               .formatted(location().bucket(), describeEndpoint()),
           response);
     }
@@ -192,7 +192,7 @@ final class S3FailureClassifier {
     }
     return new ObjectStoreException(
         Kind.REJECTED,
-        "%s was rejected by %s (%s%s): check that --endpoint is an S3 service and that --bucket is correct"
+        "%s was rejected by %s (%s%s): check that --endpoint is an S3 service and that --bucket or the s3:// URL is correct"
             .formatted(operation, describeEndpoint(), name(code, status), serverMessage(response)),
         response);
   }
