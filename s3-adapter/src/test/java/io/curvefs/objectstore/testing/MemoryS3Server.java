@@ -135,6 +135,9 @@ public final class MemoryS3Server implements AutoCloseable {
       String path = URLDecoder.decode(http.getRequestURI().getRawPath(), UTF_8);
       LoggedS3Request request = parse(http, path);
       log.add(request);
+      if ("close".equalsIgnoreCase(request.headers().get("connection"))) {
+        http.getResponseHeaders().set("Connection", "close"); // HttpServer closes without saying so
+      }
       MemoryS3Exchange exchange = new MemoryS3Exchange(http, request, quirks);
       try {
         hook.accept(request);
