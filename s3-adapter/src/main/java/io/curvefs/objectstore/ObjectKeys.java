@@ -88,8 +88,13 @@ public final class ObjectKeys {
     return prefix(fsUuid) + "journals/";
   }
 
+  /** Whether a name has the form of a file system's UUID. */
+  public static boolean isUuid(String name) {
+    return UUID_PATTERN.matcher(name).matches();
+  }
+
   static void requireUuid(String fsUuid) {
-    if (!UUID_PATTERN.matcher(fsUuid).matches()) {
+    if (!isUuid(fsUuid)) {
       throw new IllegalArgumentException(
           "'" + fsUuid + "' is not a UUID in canonical lower-case form");
     }

@@ -2,6 +2,7 @@ package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.copy.CopySource.Segment;
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.CopyRules;
 import io.curvefs.client.tree.CopyStreamWriter;
@@ -281,6 +282,6 @@ final class CopyChecker {
   private static String describe(IOException failure) {
     return failure instanceof NoSuchFileException
         ? "missing"
-        : "cannot be read: " + LocalInode.reason(failure);
+        : "cannot be read: " + NioExceptionMessages.reason(failure);
   }
 }

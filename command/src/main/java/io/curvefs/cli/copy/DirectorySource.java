@@ -1,5 +1,6 @@
 package io.curvefs.cli.copy;
 
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.tree.CopyRules;
 import io.curvefs.client.tree.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
@@ -62,7 +63,7 @@ final class DirectorySource implements CopySource {
       largeFile = new LocalFileReader(next.path(), next.entry().getInode());
       return next.entry().toBuilder().setSparse(largeFile.skipHoles()).build();
     } catch (UnreadableFileException e) {
-      return next.entry().toBuilder().setProblem(LocalInode.reason(e)).build();
+      return next.entry().toBuilder().setProblem(NioExceptionMessages.reason(e)).build();
     }
   }
 
@@ -81,7 +82,7 @@ final class DirectorySource implements CopySource {
       return new Prepared(entry, found.path(), data);
     } catch (IOException e) {
       return new Prepared(
-          entry.toBuilder().setProblem(LocalInode.reason(e)).build(), found.path(), null);
+          entry.toBuilder().setProblem(NioExceptionMessages.reason(e)).build(), found.path(), null);
     }
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.cli.copy;
 
 import io.curvefs.cli.copy.CopySource.Segment;
 import io.curvefs.cli.copy.CopySource.UnreadableFileException;
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.Inode;
 import io.curvefs.runtime.libc.Errno;
@@ -41,7 +42,7 @@ final class LocalFileReader implements AutoCloseable {
     try {
       channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
     } catch (IOException e) {
-      throw new UnreadableFileException(LocalInode.reason(e));
+      throw new UnreadableFileException(NioExceptionMessages.reason(e));
     }
   }
 
@@ -73,7 +74,7 @@ final class LocalFileReader implements AutoCloseable {
       position += segment.length();
       return segment;
     } catch (IOException e) {
-      throw new UnreadableFileException(LocalInode.reason(e));
+      throw new UnreadableFileException(NioExceptionMessages.reason(e));
     }
   }
 

@@ -9,15 +9,11 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
-import java.nio.file.AccessDeniedException;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Instant;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 
@@ -64,19 +60,6 @@ record LocalInode(Object key, Inode inode) {
       throw new IOException(Errno.text(Errno.last()));
     }
     return ByteString.copyFrom(target, 0, (int) length);
-  }
-
-  /** Returns the cause of a failed file operation, without the path. */
-  static String reason(IOException failure) {
-    if (failure instanceof NoSuchFileException) {
-      return "no such file or directory";
-    }
-    if (failure instanceof AccessDeniedException) {
-      return "permission denied";
-    }
-    return failure instanceof FileSystemException known && known.getReason() != null
-        ? known.getReason().toLowerCase(Locale.ROOT)
-        : String.valueOf(failure.getMessage());
   }
 
   private static Object field(Map<String, Object> all, String name) {

@@ -1,6 +1,7 @@
 package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
@@ -108,7 +109,7 @@ final class LocalTreeWalker implements Closeable {
   }
 
   private static Found failed(CopyEntry.Builder entry, Path path, IOException failure) {
-    return new Found(entry.setProblem(LocalInode.reason(failure)).build(), path, null);
+    return new Found(entry.setProblem(NioExceptionMessages.reason(failure)).build(), path, null);
   }
 
   private void trackLink(LocalInode local, CopyEntry.Builder entry) {

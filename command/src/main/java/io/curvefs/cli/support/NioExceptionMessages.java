@@ -6,6 +6,7 @@ import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
+import java.util.Locale;
 import java.util.Map;
 
 /** Adds a one-line reason to java.nio exceptions that convey it only through their class. */
@@ -22,6 +23,19 @@ public final class NioExceptionMessages {
           "is not a directory");
 
   private NioExceptionMessages() {}
+
+  /** Returns the cause of a failed file operation, without the path. */
+  public static String reason(IOException failure) {
+    if (failure instanceof NoSuchFileException) {
+      return "no such file or directory";
+    }
+    if (failure instanceof AccessDeniedException) {
+      return "permission denied";
+    }
+    return failure instanceof FileSystemException known && known.getReason() != null
+        ? known.getReason().toLowerCase(Locale.ROOT)
+        : String.valueOf(failure.getMessage());
+  }
 
   public static IOException withReason(IOException failure) {
     if (!(failure instanceof FileSystemException known) || known.getReason() != null) {

@@ -15,6 +15,7 @@ import io.curvefs.cli.cluster.ClusterCommand;
 import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
+import io.curvefs.cli.export.ExportCommand;
 import io.curvefs.cli.fs.FsCommand;
 import io.curvefs.cli.inspect.InfoCommand;
 import io.curvefs.cli.inspect.TreeSizeSummaryCommand;
@@ -60,6 +61,7 @@ import picocli.CommandLine.Command;
       CompactCommand.class,
       DumpCommand.class,
       LoadDumpCommand.class,
+      ExportCommand.class,
       ClusterCommand.class,
       ClientsCommand.class,
       BalanceCommand.class,

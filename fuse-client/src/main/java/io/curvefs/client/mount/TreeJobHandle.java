@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
@@ -86,6 +87,21 @@ public final class TreeJobHandle implements AutoCloseable {
       throw failure(path, errno);
     }
     return new String(value, 0, (int) length, StandardCharsets.UTF_8);
+  }
+
+  /**
+   * Returns {@link TreeJobs#LOCATIONS} for the file system of a path. Needs no token. The result
+   * may have sources that overlap only the beginning of the prefix.
+   */
+  public static FileSystem locations(Path path, String bucket, String prefix) throws IOException {
+    // An attribute's name has at most 255 bytes.
+    String target = (bucket + "/" + prefix).replaceFirst("(?s)([ -~]{0,200}).*", "$1");
+    byte[] value = new byte[VALUE_BYTES_MAX];
+    long length = LIBC.getxattr(cString(path), TreeJobs.LOCATIONS + target, value, value.length);
+    if (length < 0) {
+      throw failure(path, Errno.last());
+    }
+    return FileSystem.parser().parseFrom(value, 0, (int) length);
   }
 
   /**

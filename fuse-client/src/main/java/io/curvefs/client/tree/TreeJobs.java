@@ -8,6 +8,8 @@ import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.time.Duration;
@@ -41,6 +43,13 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
    * prove that the caller may search the directories above it.
    */
   public static final String TICKET = TREE_PREFIX + "ticket";
+
+  /**
+   * Followed by {@code BUCKET/PREFIX}. Returns a {@code FileSystem} with nothing but the endpoint
+   * and region of its own bucket, and the locations of the import sources that overlap that prefix
+   * at any endpoint.
+   */
+  public static final String LOCATIONS = TREE_PREFIX + "locations.";
 
   public static final int THREADS_MAX = 256;
 
@@ -138,6 +147,9 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
       tickets.put(ticket, inode);
       return ByteString.copyFromUtf8(ticket);
     }
+    if (name.startsWith(LOCATIONS)) {
+      return locations(name.substring(LOCATIONS.length())).toByteString();
+    }
     if (!name.startsWith(STATUS)) {
       return null;
     }
@@ -147,6 +159,33 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
       jobs.remove(id);
     }
     return status.toByteString();
+  }
+
+  /** Omits the credentials and nonces, because every local user may ask. */
+  private FileSystem locations(String target) throws ErrorCodeException {
+    TreeServices mount = services;
+    if (mount == null) {
+      throw new ErrorCodeException(ErrorCode.EBUSY);
+    }
+    FileSystem latest = mount.namespace().meta().latestFileSystem();
+    FileSystem.Builder reply = FileSystem.newBuilder();
+    reply
+        .getObjectStoreBuilder()
+        .setEndpoint(latest.getObjectStore().getEndpoint())
+        .setRegion(latest.getObjectStore().getRegion());
+    for (ImportSource source : latest.getSourcesList()) {
+      String bucket = source.getStore().getBucket();
+      String path = bucket + "/" + source.getPrefix();
+      if (path.startsWith(target) || target.startsWith(path)) {
+        reply
+            .addSourcesBuilder()
+            .setPrefix(source.getPrefix())
+            .getStoreBuilder()
+            .setBucket(bucket)
+            .setEndpoint(source.getStore().getEndpoint());
+      }
+    }
+    return reply.build();
   }
 
   /** Never blocks, because the kernel holds the inode's lock during the call. */

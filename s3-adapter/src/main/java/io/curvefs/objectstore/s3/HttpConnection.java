@@ -42,6 +42,9 @@ final class HttpConnection {
    */
   private boolean bodyIncomplete;
 
+  /** Whether the current request is a HEAD, whose response announces a body but has none. */
+  private boolean isHead;
+
   HttpConnection(BlockingTcpConnection wire) {
     this.wire = wire;
   }
@@ -61,6 +64,7 @@ final class HttpConnection {
   S3HttpResponse send(
       String method, String target, Map<String, String> headers, List<ByteBuffer> body)
       throws IOException {
+    isHead = method.equals("HEAD");
     StringBuilder text = new StringBuilder(1024);
     text.append(method).append(' ').append(target).append(" HTTP/1.1\r\n");
     headers.forEach((name, value) -> text.append(name).append(": ").append(value).append("\r\n"));
@@ -139,7 +143,7 @@ final class HttpConnection {
 
   private S3HttpResponse toResponse(ClassicHttpResponse head) throws IOException {
     try {
-      return new S3HttpResponse(head, wire, buffer);
+      return new S3HttpResponse(head, isHead, wire, buffer);
     } catch (HttpException e) {
       throw invalidResponse(e);
     }

@@ -10,6 +10,7 @@ import java.time.Instant;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.StringJoiner;
 import java.util.TreeMap;
@@ -90,6 +91,7 @@ final class S3HttpClient {
    */
   private record Request(
       Verb verb,
+      String method,
       String path,
       String query,
       SortedMap<String, String> headers,
@@ -98,16 +100,12 @@ final class S3HttpClient {
       boolean reissued) {
 
     Request(Verb verb, String path, String query, List<ByteBuffer> body) {
-      this(verb, path, query, new TreeMap<>(), body, 0, false);
-    }
-
-    String method() {
-      return verb == Verb.PUT ? "PUT" : "GET";
+      this(verb, verb == Verb.PUT ? "PUT" : "GET", path, query, new TreeMap<>(), body, 0, false);
     }
   }
 
   /** Consumes the body of a response. */
-  private interface ResponseHandler<T> {
+  interface ResponseHandler<T> {
     T handle(S3HttpResponse response) throws IOException;
   }
 
@@ -173,6 +171,7 @@ final class S3HttpClient {
     Request request =
         new Request(
             Verb.GET,
+            "GET",
             bucket.pathOf(key),
             query,
             reader.requestHeaders(),
@@ -192,6 +191,37 @@ final class S3HttpClient {
       }
       throw e;
     }
+  }
+
+  /**
+   * Sends a HEAD, PUT, POST or DELETE for an object.
+   *
+   * @param query URL-encoded, and sorted by parameter name
+   * @param headers by lower-case name, without the body's length
+   */
+  <T> T request(
+      String method,
+      String key,
+      String query,
+      Map<String, String> headers,
+      List<ByteBuffer> body,
+      Duration timeLeft,
+      ResponseHandler<T> handler)
+      throws IOException {
+    Verb verb =
+        switch (method) {
+          case "HEAD" -> Verb.HEAD;
+          case "DELETE" -> Verb.DELETE;
+          default -> Verb.PUT;
+        };
+    Request request =
+        new Request(
+            verb, method, bucket.pathOf(key), query, new TreeMap<>(headers), body, 0, false);
+    long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
+    if (verb == Verb.PUT) {
+      request.headers.put("content-length", Long.toString(length));
+    }
+    return send(request, length, false, timeLeft, handler);
   }
 
   /** Aborts overdue GETs. Must be called frequently. */

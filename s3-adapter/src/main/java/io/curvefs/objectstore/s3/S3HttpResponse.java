@@ -36,13 +36,18 @@ final class S3HttpResponse {
   private long left;
 
   S3HttpResponse(
-      ClassicHttpResponse head, BlockingTcpConnection wire, SessionInputBufferImpl buffer)
+      ClassicHttpResponse head,
+      boolean answersHead,
+      BlockingTcpConnection wire,
+      SessionInputBufferImpl buffer)
       throws HttpException {
     this.head = head;
     this.wire = wire;
     this.buffer = buffer;
     long length =
-        head.getCode() == HttpStatus.SC_NO_CONTENT || head.getCode() == HttpStatus.SC_NOT_MODIFIED
+        answersHead
+                || head.getCode() == HttpStatus.SC_NO_CONTENT
+                || head.getCode() == HttpStatus.SC_NOT_MODIFIED
             ? 0
             : DefaultContentLengthStrategy.INSTANCE.determineLength(head);
     if (length >= 0) {

@@ -137,6 +137,12 @@ public final class S3ObjectStore implements ObjectStore {
         });
   }
 
+  /** Queues a call like a put, with its pacing and timeout; see {@link S3CallExecutor#start}. */
+  CompletableFuture<Void> upload(String operation, long bytes, HttpCall<?> call) {
+    return calls.start(
+        operation, bytes, timeLeft -> call.run(clients.current().objects(), timeLeft));
+  }
+
   @Override
   public long uploadWindowBytes() {
     return calls.uploadWindowBytes();

@@ -1,0 +1,197 @@
+package io.curvefs.cli.export;
+
+import io.curvefs.cli.fs.BucketAddressingOption;
+import io.curvefs.cli.fs.BucketCredentialOptions;
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.slice.ImportSources;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Writes a tree of a mount to a bucket as plain objects. */
+@Command(
+    name = "export",
+    description = {
+      "Write a tree to an S3 bucket as plain objects. Each file becomes one object that any S3"
+          + " client can read, and that appears only when it is complete.",
+      "Unchanged files are not uploaded again, so the same command resumes an interrupted export."
+          + " Nothing is deleted without --delete.",
+      "Entries that cannot be objects are skipped and listed. The exit status is then 1."
+    },
+    footerHeading = "%nExamples:%n",
+    footer = {
+      "  curvefs export /mnt/train/runs/42 s3://models/run-42/",
+      "  curvefs export /mnt/train/runs/42 s3://models/run-42/ --delete --dry-run"
+    })
+public final class ExportCommand implements Callable<Integer> {
+  /** How long an interrupted command waits for its aborts; within Kubernetes' grace period. */
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(20);
+
+  @Parameters(index = "0", paramLabel = "SRC", description = "A directory or a file in a mount.")
+  private Path source;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "s3://BUCKET/PREFIX",
+      description = "The prefix that receives the contents of SRC.")
+  private String url;
+
+  @Option(
+      names = "--endpoint",
+      paramLabel = "URL",
+      description =
+          "S3 endpoint of the target; '' for AWS. Default: that of the file system's bucket")
+  private @Nullable String endpoint;
+
+  @Option(
+      names = "--region",
+      paramLabel = "REGION",
+      description = "S3 region of the target. Default: as for --endpoint, else us-east-1")
+  private @Nullable String region;
+
+  @Mixin private BucketAddressingOption addressing;
+
+  @Mixin private BucketCredentialOptions keys;
+
+  @Option(
+      names = "--delete",
+      description = "After the uploads, delete the objects under the prefix that have no file.")
+  private boolean delete;
+
+  @Option(
+      names = "--dry-run",
+      description = "Change nothing; list what would be uploaded and deleted.")
+  private boolean dryRun;
+
+  @Option(names = "--overwrite", description = "Also upload the files that are unchanged.")
+  private boolean overwrite;
+
+  @Option(
+      names = "--follow-links",
+      description = "Export what symbolic links point to, instead of skipping them.")
+  private boolean followLinks;
+
+  @Option(
+      names = "--other-service",
+      description =
+          "Confirm that the target is not an import source that has the same bucket name at"
+              + " another endpoint.")
+  private boolean isOtherService;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "64",
+      description = "Maximum number of files, and of parts, in flight. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print the result as JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    ExportOptions options = new ExportOptions(delete, dryRun, overwrite, followLinks, threads);
+    S3Prefix target = S3Prefix.parse(url);
+    Path root = resolveSource();
+    FileSystem locations = TreeJobHandle.locations(root, target.bucket(), target.prefix());
+    S3Location requested = requestedLocation(target, locations.getObjectStore());
+    ExportTargetGuard.requireNoSource(
+        target, requested.endpoint(), locations.getSourcesList(), isOtherService);
+    S3Location location = probe(requested, target.prefix());
+    ExportReport report = new ExportReport(target, dryRun, json);
+    try (TreeExporter exporter =
+        new TreeExporter(
+            location, target.prefix(), options, PartBufferPool.defaultBudgetBytes(), report)) {
+      runUntilInterrupted(exporter, root, report);
+    }
+    return report.hasSkipped() ? 1 : 0;
+  }
+
+  private S3Location requestedLocation(S3Prefix target, ObjectStoreConfig own) {
+    String service = Objects.requireNonNullElse(endpoint, own.getEndpoint());
+    boolean hasOwnRegion =
+        !own.getRegion().isEmpty() && ImportSources.isSameEndpoint(service, own.getEndpoint());
+    String area = Objects.requireNonNullElse(region, hasOwnRegion ? own.getRegion() : "us-east-1");
+    keys.requirePair();
+    S3Credentials credentials =
+        keys.access().isEmpty()
+            ? S3Credentials.defaultChain()
+            : S3Credentials.of(keys.access(), keys.secret());
+    boolean virtualHost = Boolean.TRUE.equals(addressing.virtualHost());
+    return new S3Location(target.bucket(), service, area, credentials, virtualHost);
+  }
+
+  private Path resolveSource() throws IOException {
+    // An unset shell variable must not select the working directory.
+    if (source.toString().isEmpty()) {
+      throw new IllegalArgumentException("SRC is empty: name a directory or a file in a mount");
+    }
+    Path root = source.toRealPath();
+    if (MountTable.containing(root).isEmpty()) {
+      throw new IOException(
+          FileNameCodec.of(source)
+              + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
+    }
+    return root;
+  }
+
+  /** Fails within seconds if the endpoint or the credentials are wrong. */
+  private S3Location probe(S3Location location, String prefix) throws IOException {
+    if (addressing.virtualHost() == null) {
+      return AddressingStyleDetector.detect(location, prefix);
+    }
+    AddressingStyleDetector.probe(location, prefix);
+    return location;
+  }
+
+  /** After SIGINT or SIGTERM, the process exits with that signal's usual status. */
+  private static void runUntilInterrupted(TreeExporter exporter, Path root, ExportReport report)
+      throws IOException {
+    CountDownLatch ended = new CountDownLatch(1);
+    Thread hook = new Thread(() -> stop(exporter, ended, report), "cancel");
+    Runtime.getRuntime().addShutdownHook(hook);
+    boolean hasReachedEnd = false;
+    try {
+      exporter.run(root);
+      hasReachedEnd = true;
+    } finally {
+      report.finish(hasReachedEnd, exporter.unfinishedUploads());
+      ended.countDown();
+      try {
+        Runtime.getRuntime().removeShutdownHook(hook);
+      } catch (IllegalStateException exiting) {
+        InterruptibleRunner.sleepUntil(System.nanoTime() + STOP_TIMEOUT.toNanos());
+      }
+    }
+  }
+
+  private static void stop(TreeExporter exporter, CountDownLatch ended, ExportReport report) {
+    exporter.cancel();
+    try {
+      if (!ended.await(STOP_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)) {
+        report.finish(false, exporter.unfinishedUploads());
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    System.err.println("curvefs: interrupted: run the same command again to resume");
+  }
+}
