@@ -147,13 +147,22 @@ final class ExportFileUploader {
         throw new IOException("larger than 5 TiB, the limit for an object");
       }
       if (compares && bucket.head(key).equals(Optional.of(opened.stamp()))) {
+        requireExactKey(key, opened);
         report.unchanged();
         return;
       }
       if (!options.dryRun()) {
         new FileUpload(path, channel, opened, key).run();
+        requireExactKey(key, opened);
       }
       report.uploaded(key, opened.bytes());
+    }
+  }
+
+  private void requireExactKey(String key, ExportFileStatus file) throws IOException {
+    String altered = ExportTargetGuard.withSlashes(key);
+    if (!altered.equals(key) && bucket.head(altered).equals(Optional.of(file.stamp()))) {
+      throw new IOException("the store takes a backslash for a slash, and wrote '" + altered + "'");
     }
   }
 

@@ -32,10 +32,15 @@ final class ExportTargetGuard {
    */
   static boolean isPlainPath(String path) {
     return path.isEmpty()
-        || Stream.of(withoutFinalSlash(path).split("/", -1))
+        || Stream.of(withSlashes(withoutFinalSlash(path)).split("/", -1))
             .noneMatch(
                 name ->
                     name.isEmpty() || name.equals(".") || name.equals("..") || name.contains("\0"));
+  }
+
+  /** Returns a key as stores such as SeaweedFS read it, which take backslashes for slashes. */
+  static String withSlashes(String key) {
+    return key.replace('\\', '/');
   }
 
   static String withoutFinalSlash(String path) {
@@ -47,8 +52,8 @@ final class ExportTargetGuard {
   }
 
   /**
-   * Rejects a target that contains an import source or lies in one. A service can have many names,
-   * so another endpoint alone does not prove that the bucket is another one.
+   * Rejects a target that contains an import source or is inside one. A service can have many
+   * names, so another endpoint alone does not prove that the bucket is another one.
    *
    * @param sources the candidates, at any endpoint
    * @param isOtherService whether the user vouches that differing endpoints are different services
@@ -79,7 +84,7 @@ final class ExportTargetGuard {
 
   /** Whether a key or prefix belongs to a file system of any cluster. */
   boolean isInFileSystem(String key) throws ObjectStoreException {
-    String top = key.substring(0, Math.max(0, key.indexOf('/')));
+    String top = key.substring(0, Math.max(0, withSlashes(key).indexOf('/')));
     if (!ObjectKeys.isUuid(top)) {
       return false;
     }

@@ -75,7 +75,7 @@ final class ExportTreeWalker {
     try {
       ExportFileStatus status = ExportFileStatus.of(entry, followLinks);
       String key = status.type() == EntryType.DIRECTORY ? name + "/" : name;
-      String obstacle = obstacle(status, key);
+      String obstacle = obstacle(entry, status, key);
       if (!obstacle.isEmpty()) {
         report.skipped(key, obstacle);
       } else if (status.type() == EntryType.DIRECTORY) {
@@ -90,13 +90,26 @@ final class ExportTreeWalker {
     }
   }
 
+  private static boolean isAmbiguous(Path entry) {
+    String name = FileNameCodec.of(Objects.requireNonNull(entry.getFileName()));
+    int backslash = name.indexOf('\\');
+    return backslash >= 0
+        && (!ExportTargetGuard.isPlainPath(name)
+            || Files.isDirectory(
+                entry.resolveSibling(FileNameCodec.path(name.substring(0, backslash)))));
+  }
+
   /** Returns why an entry cannot be exported; empty if it can. */
-  private String obstacle(ExportFileStatus status, String key) throws ObjectStoreException {
+  private String obstacle(Path entry, ExportFileStatus status, String key)
+      throws ObjectStoreException {
     if (!ExportTargetGuard.isUtf8(key)) {
       return "the name is not valid UTF-8";
     }
     if (FileNameCodec.bytes(key).length > KEY_BYTES_MAX) {
       return "the key would be longer than " + KEY_BYTES_MAX + " bytes";
+    }
+    if (key.contains("\\") && isAmbiguous(entry)) {
+      return "some stores take a backslash for a slash, and the key would then name another path";
     }
     if (guard.isInFileSystem(key)) {
       return "a CurveFS file system stores its data under this prefix";

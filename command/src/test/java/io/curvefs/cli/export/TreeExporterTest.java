@@ -176,6 +176,21 @@ class TreeExporterTest {
   }
 
   @Test
+  void a_backslash_never_leads_to_another_object_unnoticed() throws IOException {
+    for (String name : List.of("a\\b", "d/f", "d\\f", "..\\outside", "x\\..\\..\\outside")) {
+      write(name, name);
+    }
+    assertThat(export(PLAIN)).containsEntry("entries_skipped", 3L);
+    assertThat(bucket.keys()).containsExactly("p/a\\b", "p/d/f");
+
+    s3.enable(MemoryS3Server.Quirk.REPLACES_BACKSLASHES);
+    for (int run = 0; run < 2; run++) {
+      assertThat(export(root, "q/", PLAIN).get("skipped").toString()).contains("wrote 'q/a/b'");
+    }
+    assertThat(object("q/d/f")).asString(UTF_8).isEqualTo("d/f");
+  }
+
+  @Test
   void links_are_followed_on_request_except_in_cycles() throws IOException {
     write("d/blob", "blob");
     Files.createSymbolicLink(root.resolve("file"), Path.of("d/blob"));

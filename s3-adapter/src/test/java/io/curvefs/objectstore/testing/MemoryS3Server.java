@@ -35,7 +35,9 @@ public final class MemoryS3Server implements AutoCloseable {
     IGNORES_ENCODING_TYPE,
     /** ListObjectVersions is answered with 501. */
     NO_VERSION_LISTING,
-    IGNORES_CHECKSUMS
+    IGNORES_CHECKSUMS,
+    /** Backslashes in keys become slashes, as in SeaweedFS. */
+    REPLACES_BACKSLASHES
   }
 
   /** Runs before a request is executed. May block, or throw an {@link S3ErrorResponse}. */
@@ -133,7 +135,8 @@ public final class MemoryS3Server implements AutoCloseable {
   private void serve(HttpExchange http) throws IOException {
     try (http) {
       String path = URLDecoder.decode(http.getRequestURI().getRawPath(), UTF_8);
-      LoggedS3Request request = parse(http, path);
+      LoggedS3Request request =
+          parse(http, quirks.contains(Quirk.REPLACES_BACKSLASHES) ? path.replace('\\', '/') : path);
       log.add(request);
       if ("close".equalsIgnoreCase(request.headers().get("connection"))) {
         http.getResponseHeaders().set("Connection", "close"); // HttpServer closes without saying so
