@@ -1,7 +1,8 @@
 package io.curvefs.cli.copy;
 
+import io.curvefs.cli.tree.ProcessStatus;
+import io.curvefs.cli.tree.TreeDestination;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
@@ -11,11 +12,8 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
-import java.nio.file.LinkOption;
-import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
@@ -42,8 +40,6 @@ import picocli.CommandLine.Parameters;
       "  curvefs copy --check /data/imagenet /mnt/train/imagenet"
     })
 public final class CopyCommand implements Callable<Integer> {
-  private static final int CAP_CHOWN_BIT = 1;
-
   @Parameters(
       index = "0",
       paramLabel = "SRC",
@@ -91,36 +87,10 @@ public final class CopyCommand implements Callable<Integer> {
     if (check && overwrite) {
       throw new IllegalArgumentException("--check copies nothing: omit --overwrite or --check");
     }
-    Path target = resolveDestination();
+    Path target = TreeDestination.resolve(destination).path();
     try (CopyReport report = new CopyReport(json)) {
       return check ? check(target, report) : copy(target, report);
     }
-  }
-
-  /** Returns the real path that the destination has, or will have once it is created. */
-  private Path resolveDestination() throws IOException {
-    Path absolute = destination.toAbsolutePath();
-    Path existing = absolute;
-    while (!Files.exists(existing, LinkOption.NOFOLLOW_LINKS) && existing.getParent() != null) {
-      existing = existing.getParent();
-    }
-    Path real = existing.toRealPath();
-    if (!Files.isDirectory(real)) {
-      throw new NotDirectoryException(FileNameCodec.of(existing));
-    }
-    Path target = real;
-    for (int i = existing.getNameCount(); i < absolute.getNameCount(); i++) {
-      target = target.resolve(absolute.getName(i));
-    }
-    if (!target.normalize().startsWith(real)) {
-      throw new IOException(FileNameCodec.of(destination) + ": does not exist");
-    }
-    if (MountTable.containing(real).isEmpty()) {
-      throw new IOException(
-          FileNameCodec.of(destination)
-              + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
-    }
-    return target.normalize();
   }
 
   private boolean isStandardInput() {
@@ -168,7 +138,7 @@ public final class CopyCommand implements Callable<Integer> {
         CopyTree.newBuilder()
             .setOverwrite(overwrite)
             .setNewDestination(isNew)
-            .setDirectoryMode(0777 & ~(int) processStatus("Umask", 8, 022));
+            .setDirectoryMode(0777 & ~ProcessStatus.umask());
     try (TreeJobHandle job =
         TreeJobHandle.start(
             Files.createDirectories(target),
@@ -203,7 +173,7 @@ public final class CopyCommand implements Callable<Integer> {
           FileNameCodec.of(destination)
               + " does not exist: --check only compares, so copy without it first");
     }
-    boolean comparesOwners = (processStatus("CapEff", 16, 0) & CAP_CHOWN_BIT) != 0;
+    boolean comparesOwners = ProcessStatus.mayChangeOwners();
     try (CopySource entries = openSource(target, null)) {
       CopyChecker.CheckResult result;
       try {
@@ -214,14 +184,5 @@ public final class CopyCommand implements Callable<Integer> {
       report.checked(result);
       return result.differences() == 0 ? 0 : 1;
     }
-  }
-
-  /** Returns a number from proc_pid_status(5). */
-  private static long processStatus(String field, int radix, long otherwise) throws IOException {
-    return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
-        .filter(line -> line.startsWith(field + ":"))
-        .map(line -> Long.parseUnsignedLong(line.substring(field.length() + 1).strip(), radix))
-        .findFirst()
-        .orElse(otherwise);
   }
 }

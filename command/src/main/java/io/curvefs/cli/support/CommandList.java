@@ -18,7 +18,9 @@ final class CommandList {
           Map.entry("Get started", List.of("quickstart", "stop")),
           Map.entry(
               "Mount and use",
-              List.of("mount", "umount", "copy", "warmup", "clone", "remove", "summary", "trash")),
+              List.of(
+                  "mount", "umount", "import", "copy", "warmup", "clone", "remove", "summary",
+                  "trash")),
           Map.entry(
               "Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),
           Map.entry(

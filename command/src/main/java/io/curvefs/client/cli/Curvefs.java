@@ -17,6 +17,7 @@ import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
 import io.curvefs.cli.export.ExportCommand;
 import io.curvefs.cli.fs.FsCommand;
+import io.curvefs.cli.importing.ImportCommand;
 import io.curvefs.cli.inspect.InfoCommand;
 import io.curvefs.cli.inspect.TreeSizeSummaryCommand;
 import io.curvefs.cli.mount.MountCommand;
@@ -51,6 +52,7 @@ import picocli.CommandLine.Command;
       TrashCommand.class,
       QuotaCommand.class,
       SourceCommand.class,
+      ImportCommand.class,
       CopyCommand.class,
       CloneCommand.class,
       RemoveCommand.class,

@@ -28,6 +28,9 @@ public interface SliceUploader {
    */
   SliceUpload upload(InputStream data, int length) throws IOException;
 
+  /** Returns the first of several consecutive new slice ids, for data that is stored already. */
+  long reserveSliceIds(int count) throws IOException;
+
   /** Deletes slices in the background. The caller must be sure that no file references them. */
   void discard(List<SliceUpload> uploads);
 }

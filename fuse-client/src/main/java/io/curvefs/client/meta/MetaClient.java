@@ -215,7 +215,7 @@ public final class MetaClient implements AutoCloseable {
     return routes.supportsImports();
   }
 
-  RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
+  public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
   }
 

@@ -133,6 +133,17 @@ public final class MountTable {
    */
   public static List<Path> mountPointsIn(MountEntry mount, Path entry) throws IOException {
     Path tree = mount.inFileSystem(entry);
+    return mountPoints(mount, tree, tree.getNameCount() - 1);
+  }
+
+  /** Like {@link #mountPointsIn}, for those below a directory, and relative to it. */
+  public static List<Path> mountPointsBelow(MountEntry mount, Path directory) throws IOException {
+    Path tree = mount.inFileSystem(directory);
+    return mountPoints(mount, tree, tree.getNameCount());
+  }
+
+  private static List<Path> mountPoints(MountEntry mount, Path tree, int droppedNames)
+      throws IOException {
     List<MountEntry> entries = entries();
     return entries.stream()
         .filter(mount::isSame)
@@ -142,8 +153,8 @@ public final class MountTable {
                     .map(MountEntry::point)
                     .filter(point -> point.startsWith(view.point) && !point.equals(view.point))
                     .map(view::inFileSystem))
-        .filter(point -> point.startsWith(tree))
-        .map(point -> point.subpath(tree.getNameCount() - 1, point.getNameCount()))
+        .filter(point -> point.startsWith(tree) && point.getNameCount() > droppedNames)
+        .map(point -> point.subpath(droppedNames, point.getNameCount()))
         .distinct()
         .toList();
   }

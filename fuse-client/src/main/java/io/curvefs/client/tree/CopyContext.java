@@ -14,9 +14,7 @@ import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.EnumSet;
-import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
@@ -44,9 +42,7 @@ final class CopyContext {
 
   private final TreeCaller caller;
   private final TaskGroup workers;
-
-  /** A sparse bitmap. Inodes that are created together have consecutive ids. */
-  private final Map<Long, Long> copied = new ConcurrentHashMap<>();
+  private final InodeBitmap copied = new InodeBitmap();
 
   CopyContext(TreeJobContext job, TreeServices mount) {
     this.job = job;
@@ -90,15 +86,11 @@ final class CopyContext {
 
   /** Records an inode that this copy has created, or has found to be identical. */
   void markCopied(InodeId inode) {
-    copied.merge(inode.value() / Long.SIZE, bit(inode), (word, bit) -> word | bit);
+    copied.add(inode.value());
   }
 
   boolean isCopied(InodeId inode) {
-    return (copied.getOrDefault(inode.value() / Long.SIZE, 0L) & bit(inode)) != 0;
-  }
-
-  private static long bit(InodeId inode) {
-    return 1L << (inode.value() % Long.SIZE);
+    return copied.contains(inode.value());
   }
 
   /** Records and counts a new inode. */

@@ -84,8 +84,7 @@ final class CopyDestination {
     return add(names, path, existing, false);
   }
 
-  private static void requireDirectory(ByteString path, Attributes existing)
-      throws ErrorCodeException {
+  static void requireDirectory(ByteString path, Attributes existing) throws ErrorCodeException {
     if (!existing.isDirectory()) {
       throw new ErrorCodeException(
           ErrorCode.ENOTDIR,

@@ -13,8 +13,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory that a copy is filling. The mutable fields and {@link #wasEmpty} belong to the job's
- * own thread; the rest is thread-safe.
+ * A directory that a copy or an import is filling. The mutable fields and {@link #wasEmpty} belong
+ * to the job's own thread; the rest is thread-safe.
  */
 final class CopyDirectory {
   /** How long a change of the directory's permissions may go unnoticed. */
@@ -24,7 +24,7 @@ final class CopyDirectory {
 
   final InodeId id;
 
-  /** Whether the copy has just created it. */
+  /** Whether the job has just created it. */
   final boolean isNew;
 
   /** The names that are being created. Each future completes normally, even if that fails. */

@@ -14,7 +14,7 @@ public final class CopyRules {
   /** PATH_MAX of Linux, without its NUL. */
   public static final int PATH_BYTES_MAX = 4095;
 
-  private static final int NAME_BYTES_MAX = 255;
+  static final int NAME_BYTES_MAX = 255;
   private static final long NANOS_MAX = 999_999_999;
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");

@@ -10,7 +10,7 @@ import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Map;
-import java.util.Queue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -50,7 +50,7 @@ public final class TreeJobContext {
   private final ExecutorService threads = Executors.newCachedThreadPool(TreeJobContext::newThread);
   private final TreeJobInput input = new TreeJobInput(this);
   private final Map<String, LongAdder> counts = new ConcurrentHashMap<>();
-  private final Queue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
+  private final BlockingQueue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
   private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
   private volatile boolean cancelled;
   private volatile boolean done;
@@ -146,6 +146,18 @@ public final class TreeJobContext {
   public void skip(ByteString path, ErrorCode code, String detail) {
     count(SKIPPED, 1);
     unreported.offer(shortened(new TreeJobException(path, code, detail).problem()));
+  }
+
+  /** Sends a report that must not be dropped. Blocks until the command has room for it. */
+  void report(TreeProblem problem) throws ErrorCodeException {
+    try {
+      while (!unreported.offer(shortened(problem), 100, TimeUnit.MILLISECONDS)) {
+        checkCancelled();
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
   }
 
   private static TreeProblem shortened(TreeProblem problem) {

@@ -122,6 +122,7 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
       case COPY -> new CopyJob(mount, request.getCopy());
+      case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }

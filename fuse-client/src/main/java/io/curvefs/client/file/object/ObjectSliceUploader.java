@@ -44,6 +44,11 @@ final class ObjectSliceUploader implements SliceUploader {
     return upload(slice, length, puts);
   }
 
+  @Override
+  public long reserveSliceIds(int count) throws IOException {
+    return store.sliceIds().next(count).value();
+  }
+
   private static SliceUpload upload(long slice, int length, List<CompletableFuture<Void>> puts) {
     return new SliceUpload(
         Extent.newBuilder().setSlice(slice).setLength(length).setSliceLength(length).build(),

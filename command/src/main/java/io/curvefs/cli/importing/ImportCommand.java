@@ -1,0 +1,224 @@
+package io.curvefs.cli.importing;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.source.SourceAccessOptions;
+import io.curvefs.cli.source.SourceRegistryClient;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.tree.ProcessStatus;
+import io.curvefs.cli.tree.TreeDestination;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.ImportFilter;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ParallelLister;
+import io.curvefs.objectstore.PrefixListing;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.objectstore.s3.S3PrefixListing;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ImportTree;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.rpc.HostPort;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/** Creates files that refer to the objects under a prefix, or refreshes them. */
+@Command(
+    name = "import",
+    description = {
+      "Make the objects in a bucket appear as files, without copying them. Only the listing is"
+          + " read, and the bucket is never modified.",
+      "Run it again to add new objects and update changed ones, or to resume an interrupted"
+          + " import. Files that were changed locally are kept and reported.",
+      "The cluster stores the keys given here and passes them to mounts; later imports of the same"
+          + " prefix need none. The exit status is 1 if any object was skipped."
+    },
+    footerHeading = "%nExamples:%n",
+    footer = {
+      "  curvefs import s3://datasets/imagenet/ /mnt/train/imagenet",
+      "  curvefs import s3://datasets/imagenet/ /mnt/train/imagenet --delete",
+      "  curvefs import s3://public/coco/ /mnt/train/coco --anonymous --exclude test/"
+    })
+public final class ImportCommand extends MetaServerRequestCommand {
+  @Parameters(
+      index = "0",
+      paramLabel = "s3://BUCKET/PREFIX",
+      description = "A bucket, or a directory in it.")
+  private String url;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "DST",
+      description = "The directory in a mount that receives the files. It is created if necessary.")
+  private Path destination;
+
+  @Mixin private SourceAccessOptions access;
+
+  @Option(
+      names = "--delete",
+      description = "Also remove imported files whose objects no longer exist.")
+  private boolean delete;
+
+  @Option(names = "--dry-run", description = "Print what would change, and change nothing.")
+  private boolean dryRun;
+
+  @Option(
+      names = "--include",
+      paramLabel = "PATTERN",
+      description =
+          "Import only paths that match a pattern as in .gitignore, such as '*.jpg' or 'train/'."
+              + " May be repeated.")
+  private List<String> include = new ArrayList<>();
+
+  @Option(
+      names = "--exclude",
+      paramLabel = "PATTERN",
+      description = "Leave out paths that match, even if they are included. May be repeated.")
+  private List<String> exclude = new ArrayList<>();
+
+  @Option(
+      names = "--archived",
+      description = "Also import archived objects, which can be read only while they are restored.")
+  private boolean archived;
+
+  @Option(
+      names = "--no-version-ids",
+      description =
+          "In a versioned bucket, identify objects by ETag only. This is faster if there are many"
+              + " old versions.")
+  private boolean noVersionIds;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "16",
+      description =
+          "Number of listing requests, and of batches, in parallel. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print the result as JSON.")
+  private boolean json;
+
+  @Spec private CommandSpec spec;
+
+  private @Nullable MountSourceAddress mounted;
+
+  /** Returns the mount's metaservers, unless {@code --meta} is given. */
+  @Override
+  public List<HostPort> metaservers() {
+    return spec.commandLine().getParseResult().hasMatchedOption("--meta")
+        ? super.metaservers()
+        : Objects.requireNonNull(mounted).servers();
+  }
+
+  @Override
+  public String targetFileSystem() {
+    return Objects.requireNonNull(mounted).fileSystem();
+  }
+
+  @Override
+  public Integer call() throws IOException {
+    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
+    }
+    S3Prefix from = S3Prefix.parse(url);
+    ImportFilter filter = new ImportFilter(include, exclude);
+    TreeDestination target = TreeDestination.resolve(destination);
+    mounted = MountSourceAddress.parse(target.mount().source());
+    try (AdminClient client = connect()) {
+      Routing latest = client.route(targetFileSystem(), AdminClient.DEFAULT_TIMEOUT);
+      ImportSource source = access.resolve(latest, from);
+      String own = ObjectKeys.prefix(latest.getFileSystem().getUuid());
+      ImportSender sender =
+          new ImportSender(
+              from.prefix(), path -> !path.startsWith(own) && filter.accepts(path), archived);
+      try (ImportReport report = new ImportReport(sender, json, dryRun);
+          S3PrefixListing listing =
+              S3PrefixListing.open(S3Location.of(source), from.prefix(), !noVersionIds, threads)) {
+        if (!(delete && Files.exists(target.path()))) {
+          requireObjects(listing, from);
+        }
+        if (!dryRun) {
+          source = SourceRegistryClient.put(client, targetFileSystem(), source);
+          Files.createDirectories(target.path());
+        }
+        try (TreeJobHandle job =
+            TreeJobHandle.start(
+                dryRun ? target.existing() : target.path(), request(source, from, target))) {
+          sender.start(new ParallelLister(listing, from.prefix(), threads), job);
+          return await(job, sender, report);
+        }
+      }
+    }
+  }
+
+  /** A mistyped prefix must not look like a successful import. */
+  private static void requireObjects(PrefixListing listing, S3Prefix from) throws IOException {
+    PrefixListing.Page first = listing.list(PrefixListing.Position.after(""), 1);
+    if (first.objects().isEmpty() && first.next() == null) {
+      throw new IOException(
+          "there are no objects under %s: check the prefix. To import a single object, give its directory and --include /NAME"
+              .formatted(from));
+    }
+  }
+
+  private TreeRequest request(ImportSource source, S3Prefix from, TreeDestination target)
+      throws IOException {
+    ImportTree.Builder tree =
+        ImportTree.newBuilder()
+            .setSource(source)
+            .setPrefix(from.prefix())
+            .addAllInclude(include)
+            .addAllExclude(exclude)
+            .setDelete(delete)
+            .setDryRun(dryRun)
+            .setNoDestination(dryRun && !Files.exists(target.path()))
+            .setUmask(ProcessStatus.umask());
+    tree.getSourceBuilder().getStoreBuilder().clearAccessKey().clearSecretKey();
+    for (Path point : MountTable.mountPointsBelow(target.mount(), target.path())) {
+      tree.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+    }
+    return TreeRequest.newBuilder().setThreads(threads).setImportObjects(tree).build();
+  }
+
+  private int await(TreeJobHandle job, ImportSender sender, ImportReport report)
+      throws IOException {
+    TreeStatus last = TreeJobRunner.await(job, report);
+    report.printResult(!last.hasFailure());
+    if (!last.hasFailure()) {
+      return report.hasSkipped() ? 1 : 0;
+    }
+    // If the listing fails, the job ends as if interrupted, and the sender knows why.
+    Throwable cause =
+        last.getFailure().getErrno() == ErrorCode.EINTR.code() ? sender.failure() : null;
+    if (cause != null && !(cause instanceof IOException)) {
+      throw new IllegalStateException("listing the source failed unexpectedly", cause);
+    }
+    throw new IOException(
+        (cause != null
+                ? cause.getMessage()
+                : TreeJobRunner.describe(destination, last.getFailure()))
+            + "; the import is incomplete: the same command resumes it",
+        cause);
+  }
+}

@@ -1,0 +1,152 @@
+package io.curvefs.cli.importing;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.ImportJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.StringJoiner;
+
+/** Prints the progress and the result of an import. Not thread-safe. */
+final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
+  private static final int LISTED_MAX = 10_000;
+
+  private final ImportSender sender;
+  private final boolean json;
+  private final boolean dryRun;
+  private final long begun = System.nanoTime();
+  private final ProgressLine progress = new ProgressLine();
+  private final List<JsonObject> skipped = new ArrayList<>();
+  private final List<JsonObject> kept = new ArrayList<>();
+  private final List<JsonObject> changes = new ArrayList<>();
+  private Map<String, Long> counts = Map.of();
+
+  ImportReport(ImportSender sender, boolean json, boolean dryRun) {
+    this.sender = sender;
+    this.json = json;
+    this.dryRun = dryRun;
+  }
+
+  private long count(String name) {
+    return counts.getOrDefault(name, 0L);
+  }
+
+  @Override
+  public void progressed(Map<String, Long> latest) {
+    counts = latest;
+    long done = count(ImportJob.OBJECTS);
+    if (!sender.isListed()) {
+      progress.show("processed %d of %d objects listed so far".formatted(done, sender.included()));
+    } else if (done < sender.included()) {
+      progress.showTask("importing", done, sender.included());
+    } else {
+      progress.showTask("finishing; files removed", count(ImportJob.REMOVED), 0);
+    }
+  }
+
+  @Override
+  public void skipped(TreeProblem problem) {
+    String path = problem.getPath().isEmpty() ? "." : problem.getPath().toStringUtf8();
+    switch (problem.getKind()) {
+      case SKIPPED, UNRECOGNIZED -> warn("skipped", skipped, path, problem.getDetail());
+      case KEPT -> warn("kept", kept, path, problem.getDetail());
+      case WOULD_ADD -> preview("add", path);
+      case WOULD_UPDATE -> preview("update", path);
+      case WOULD_REMOVE -> preview("remove", path);
+    }
+  }
+
+  private void warn(String kind, List<JsonObject> listed, String path, String reason) {
+    progress.clear();
+    System.err.println("curvefs: " + kind + ": " + TerminalEscaper.escape(path + ": " + reason));
+    if (json && listed.size() < LISTED_MAX) {
+      listed.add(new JsonObject().with("path", path).with("reason", reason));
+    }
+  }
+
+  private void preview(String action, String path) {
+    if (!json) {
+      progress.clear();
+      System.out.println("would " + action + " " + TerminalEscaper.escape(path));
+    } else if (changes.size() < LISTED_MAX) {
+      changes.add(new JsonObject().with("path", path).with("action", action));
+    }
+  }
+
+  @Override
+  public void interrupted(TreeStatus last) {
+    printResult(false);
+    System.err.println("curvefs: interrupted: run the same command again to resume");
+  }
+
+  boolean hasSkipped() {
+    return count(TreeJobContext.SKIPPED) > 0;
+  }
+
+  /**
+   * Prints the result.
+   *
+   * @param hasReachedEnd whether the whole listing was processed
+   */
+  void printResult(boolean hasReachedEnd) {
+    progress.clear();
+    double seconds = Math.round((System.nanoTime() - begun) / 1e6) / 1e3;
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("complete", hasReachedEnd && !hasSkipped())
+              .with("dry_run", dryRun)
+              .with("objects", sender.included() + sender.excluded())
+              .with("objects_excluded", sender.excluded())
+              .with("files_added", count(ImportJob.ADDED))
+              .with("files_updated", count(ImportJob.UPDATED))
+              .with("bytes", count(ImportJob.BYTES))
+              .with("files_unchanged", count(ImportJob.UNCHANGED))
+              .with("files_removed", count(ImportJob.REMOVED))
+              .with("files_kept", count(ImportJob.KEPT))
+              .with("directories_added", count(ImportJob.DIRECTORIES_ADDED))
+              .with("directories_removed", count(ImportJob.DIRECTORIES_REMOVED))
+              .with("entries_skipped", count(TreeJobContext.SKIPPED))
+              .with("seconds", seconds)
+              .with("skipped", skipped)
+              .with("kept", kept)
+              .with("changes", changes));
+      return;
+    }
+    StringJoiner line = new StringJoiner("; ");
+    line.add(
+        "%s %d files (%s) and %d directories%s"
+            .formatted(
+                dryRun ? "dry run: would import" : "imported",
+                count(ImportJob.ADDED) + count(ImportJob.UPDATED),
+                ByteSize.text((double) count(ImportJob.BYTES)),
+                count(ImportJob.DIRECTORIES_ADDED),
+                dryRun ? "" : " in %.1f s".formatted(seconds)));
+    add(line, count(ImportJob.UPDATED), dryRun ? "of the files to update" : "of the files updated");
+    add(line, count(ImportJob.UNCHANGED), "unchanged");
+    add(line, count(ImportJob.REMOVED), dryRun ? "to remove" : "removed");
+    add(line, count(ImportJob.KEPT), "kept");
+    add(line, sender.excluded(), "excluded");
+    add(line, count(TreeJobContext.SKIPPED), "skipped");
+    System.out.println(line);
+  }
+
+  private static void add(StringJoiner line, long count, String what) {
+    if (count > 0) {
+      line.add(count + " " + what);
+    }
+  }
+
+  @Override
+  public void close() {
+    progress.close();
+  }
+}

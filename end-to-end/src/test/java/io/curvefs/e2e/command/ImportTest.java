@@ -1,0 +1,199 @@
+package io.curvefs.e2e.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.e2e.fixture.TreeCommands;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.testing.LoggedS3Request;
+import io.curvefs.objectstore.testing.MemoryBucket;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** {@code curvefs import}. Each test has a source and a destination of its own. */
+@Tag("extended")
+@Timeout(300)
+class ImportTest {
+  private static final String SECRET = "import-secret-7d793037";
+
+  private static Mount mount;
+  private static int number;
+
+  private MemoryS3Server s3;
+  private MemoryBucket bucket;
+  private final String bucketName = "datasets" + ++number;
+  private final String url = "s3://" + bucketName + "/set";
+  private final Path destination = mount.path("imports/" + number);
+
+  @BeforeAll
+  static void mount() {
+    // The long timeouts expose any entry that the job fails to invalidate in the kernel.
+    mount =
+        SharedCluster.get()
+            .mount(
+                SharedCluster.newFileSystem(Storage.BUCKET),
+                "attr_timeout=600,entry_timeout=600,negative_timeout=600");
+  }
+
+  @AfterAll
+  static void unmount() {
+    mount.unmount();
+  }
+
+  @BeforeEach
+  void startSource() throws IOException {
+    s3 = MemoryS3Server.start();
+    bucket = s3.bucket(bucketName);
+    s3.requireKeys(S3Credentials.of("reader", SECRET));
+  }
+
+  @AfterEach
+  void stopSource() {
+    s3.close();
+    assertThat(s3.writeRequests()).isEmpty();
+  }
+
+  private Shell.Result importWithKeys(Object... more) {
+    List<Object> options = new ArrayList<>(List.of(more));
+    options.addAll(
+        List.of("--endpoint", s3.endpoint(), "--access-key", "reader", "--secret-key", SECRET));
+    return run(options.toArray());
+  }
+
+  private Shell.Result run(Object... options) {
+    List<Object> command = new ArrayList<>(List.of("import", url, destination));
+    command.addAll(List.of(options));
+    Shell.Result result = InProcessCommand.curvefs(command.toArray());
+    assertThat(result.out() + result.err()).doesNotContain(SECRET);
+    return result;
+  }
+
+  private static JsonNode json(Shell.Result result) {
+    return JsonMapper.shared().readTree(result.out());
+  }
+
+  private String contents() {
+    return Shell.bash(destination, "grep -r '' . | LC_ALL=C sort | cat -v");
+  }
+
+  @Test
+  @Tag("smoke")
+  void objects_are_read_in_place_and_a_refresh_keeps_local_writes() throws IOException {
+    for (String name : List.of("a +%20ä/same", "changed", "old/gone", "open", "written")) {
+      bucket.put("set/" + name, "1");
+    }
+    bucket.put("set2/other", "1");
+
+    assertThat(importWithKeys().ok().out()).startsWith("imported 5 files (5 B) and 2 directories");
+    assertThat(s3.requests()).noneMatch(LoggedS3Request::isObjectRead);
+    assertThat(contents())
+        .isEqualTo("./a +%20M-CM-$/same:1\n./changed:1\n./old/gone:1\n./open:1\n./written:1\n");
+
+    Shell.bash(destination, "printf x >> written; test ! -e new");
+    List.of("changed", "new", "open", "written").forEach(name -> bucket.put("set/" + name, "2"));
+    bucket.delete("set/old/gone");
+    JsonNode result;
+    try (OutputStream open =
+        Files.newOutputStream(destination.resolve("open"), StandardOpenOption.APPEND)) {
+      open.write('y');
+      result = json(run("--delete", "--json").ok());
+    }
+
+    assertThat(contents())
+        .isEqualTo("./a +%20M-CM-$/same:1\n./changed:2\n./new:2\n./open:1y\n./written:1x\n");
+    assertThat(destination.resolve("old")).doesNotExist();
+    assertThat(result.get("complete").asBoolean()).isTrue();
+    assertThat(List.of("added", "updated", "unchanged", "removed", "kept"))
+        .map(what -> result.get("files_" + what).asInt())
+        .containsExactly(1, 1, 1, 1, 2);
+  }
+
+  @Test
+  void a_dry_run_registers_and_creates_nothing() {
+    bucket.put("set/d/a.jpg", "1");
+    bucket.put("set/d/b.txt", "1");
+
+    assertThat(importWithKeys("--dry-run", "--include", "*.jpg").ok().out())
+        .contains("would add d/a.jpg", "1 excluded")
+        .doesNotContain("b.txt");
+
+    assertThat(destination).doesNotExist();
+    String meta = "--meta=" + SharedCluster.get().addresses();
+    assertThat(InProcessCommand.curvefs("source", "list", mount.fileSystem(), meta).ok().out())
+        .doesNotContain(url);
+  }
+
+  @Test
+  void every_skipped_object_is_listed_however_many_there_are() {
+    for (int i = 0; i < 12_000; i++) {
+      bucket.put("set//" + i, "");
+    }
+    bucket.putArchived("set/cold", new byte[1], "GLACIER");
+
+    Shell.Result result = importWithKeys("--json");
+
+    assertThat(result.exit()).isOne();
+    assertThat(result.err().lines().filter(line -> line.contains("skipped: ")).count())
+        .isEqualTo(12_001);
+    assertThat(json(result).get("entries_skipped").asInt()).isEqualTo(12_001);
+    run("--archived", "--include", "cold").ok();
+    assertThat(destination.resolve("cold")).hasSize(1);
+  }
+
+  @Test
+  void a_failed_listing_removes_nothing_and_a_full_quota_is_resumed() {
+    for (int i = 0; i < 600; i++) {
+      bucket.put("set/" + i, "1");
+    }
+    Shell.bash(mount.root(), "mkdir -p " + destination);
+    String path = "/imports/" + destination.getFileName();
+    TreeCommands.quota("set", mount, path, "--inodes", "300").ok();
+
+    assertThat(importWithKeys().err()).contains("quota", "the same command resumes it");
+    TreeCommands.quota("set", mount, path, "--inodes", "1000").ok();
+    assertThat(json(run("--json").ok()).get("files_unchanged").asInt()).isEqualTo(256);
+
+    s3.limitPageSize(100);
+    s3.beforeRequest(
+        request -> {
+          if (request.query().containsKey("continuation-token")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+    Shell.Result failed = run("--delete");
+    assertThat(failed.exit()).isOne();
+    assertThat(failed.err()).contains("AccessDenied", "incomplete");
+    assertThat(Shell.bash(destination, "ls | wc -l")).isEqualTo("600\n");
+  }
+
+  @Test
+  void a_mistake_is_explained_before_anything_is_created() {
+    assertThat(importWithKeys().oneLineError()).contains("no objects under " + url + "/");
+    assertThat(run("--endpoint", s3.endpoint(), "--anonymous").oneLineError()).contains("denied");
+    assertThat(importWithKeys("--include", "[a").oneLineError()).contains("closing");
+    assertThat(InProcessCommand.curvefs("import", url, "/proc/x").oneLineError())
+        .contains("not in a CurveFS mount");
+
+    assertThat(destination).doesNotExist();
+  }
+}

@@ -1,0 +1,376 @@
+package io.curvefs.client.tree;
+
+import static io.curvefs.id.InodeId.ROOT;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportEntry;
+import io.curvefs.proto.ImportPage;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ImportTree;
+import io.curvefs.proto.PutSourceRequest;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** An object is written as "path" or "path=size"; its size also serves as its ETag. */
+@Timeout(180)
+class ImportJobTest {
+  private static final CallerIdentity OWNER = new CallerIdentity(0, 0);
+  private static final TreeCaller USER = new TreeCaller(10, 20, Set.of(), 0, true);
+
+  private static LocalCluster cluster;
+  private static int number;
+
+  private LocalMount mount;
+  private ImportTree.Builder request;
+  private TreeCaller caller = TreeCaller.ROOT;
+  private int threads = 4;
+  private boolean isComplete = true;
+
+  @BeforeAll
+  static void startCluster(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 3);
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void mount() throws IOException {
+    String fileSystem = "fs" + ++number;
+    cluster.createFileSystem(fileSystem);
+    PutSourceRequest.Builder put =
+        PutSourceRequest.newBuilder()
+            .setFileSystem(fileSystem)
+            .setSource(ImportSource.newBuilder().setStore(cluster.bucket()).setPrefix("set/"));
+    ImportSource source =
+        cluster.coordinate(CoordinateRequest.newBuilder().setPutSource(put)).getSource();
+    request = ImportTree.newBuilder().setSource(source).setPrefix("set/v1/").setUmask(027);
+    mount = new LocalMount(cluster, fileSystem);
+  }
+
+  @AfterEach
+  void unmount() throws IOException {
+    mount.close();
+  }
+
+  private static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  private static ImportEntry entry(String object) {
+    String[] parts = object.split("=", -1);
+    long size = parts.length > 1 ? Long.parseLong(parts[1]) : object.endsWith("/") ? 0 : 1;
+    ImportEntry.Builder entry =
+        ImportEntry.newBuilder().setPath(parts[0]).setSize(size).setEtag("etag" + size);
+    return (parts.length > 2 ? entry.setProblem(parts[2]) : entry).build();
+  }
+
+  @CanIgnoreReturnValue
+  private TreeStatus run(String... objects) throws IOException {
+    return runPages(List.of(Arrays.asList(objects)));
+  }
+
+  @CanIgnoreReturnValue
+  private TreeStatus runPages(List<List<String>> pages) throws IOException {
+    ByteArrayOutputStream input = new ByteArrayOutputStream();
+    for (List<String> page : pages) {
+      ImportPage.newBuilder()
+          .addAllEntries(page.stream().map(ImportJobTest::entry).toList())
+          .build()
+          .writeDelimitedTo(input);
+    }
+    ImportPage.newBuilder().setComplete(isComplete).build().writeDelimitedTo(input);
+    TreeJobContext job = new TreeJobContext(caller, ROOT, threads);
+    assertThat(job.offerInput(ByteString.copyFrom(input.toByteArray()))).isTrue();
+    assertThat(job.offerInput(ByteString.EMPTY)).isTrue();
+    job.run(new ImportJob(new TreeServices(mount.namespace, mount.vfs), request.build()));
+    return job.status();
+  }
+
+  private static Map<String, Long> counts(TreeStatus status) {
+    Map<String, Long> counts = new TreeMap<>(status.getCountsMap());
+    counts.values().removeIf(count -> count == 0);
+    counts.keySet().removeAll(Set.of(ImportJob.OBJECTS, ImportJob.BYTES));
+    return counts;
+  }
+
+  private static List<String> reported(TreeStatus status, TreeProblem.Kind kind) {
+    return status.getSkippedList().stream()
+        .filter(problem -> problem.getKind() == kind)
+        .map(problem -> problem.getPath().toStringUtf8())
+        .toList();
+  }
+
+  /** The whole tree, in the notation of objects. */
+  private List<String> tree() throws IOException {
+    List<String> found = new ArrayList<>();
+    walk(ROOT, "", found);
+    return found;
+  }
+
+  private void walk(InodeId directory, String prefix, List<String> found) throws IOException {
+    for (DirectoryEntry entry :
+        mount.namespace.batches().list(directory, ByteString.EMPTY, 1024).getEntriesList()) {
+      String path = prefix + entry.getName().toStringUtf8();
+      Attributes inode = mount.namespace.attributes(new InodeId(entry.getDentry().getChild()));
+      if (inode.isDirectory()) {
+        found.add(path + "/");
+        walk(inode.id(), path + "/", found);
+      } else {
+        found.add(inode.length() == 1 ? path : path + "=" + inode.length());
+      }
+    }
+  }
+
+  private Attributes find(String path) throws IOException {
+    InodeId id = ROOT;
+    for (String part : path.split("/", -1)) {
+      id = mount.namespace.child(id, name(part));
+    }
+    return mount.namespace.attributes(id);
+  }
+
+  private SetAttributes.Builder change(String path) throws IOException {
+    return SetAttributes.newBuilder().setInode(find(path).id().value());
+  }
+
+  private static List<List<String>> numbered(int pages, int size) {
+    return IntStream.range(0, pages)
+        .mapToObj(
+            page ->
+                IntStream.range(page * 1000, page * 1000 + 1000)
+                    .mapToObj(i -> "f%05d=%d".formatted(i, size))
+                    .toList())
+        .toList();
+  }
+
+  @Test
+  void a_page_costs_four_requests_and_its_unchanged_refresh_one() throws IOException {
+    TreeStatus first = runPages(numbered(3, 5));
+
+    assertThat(counts(first)).isEqualTo(Map.of("added", 3000L));
+    assertThat(first.getCountsMap()).containsEntry("bytes", 15_000L);
+    assertThat(mount.requests("CREATE_BATCH")).isEqualTo(3 * 4 + 1);
+    assertThat(mount.requests("LIST_DIRECTORY")).isEqualTo(1);
+
+    assertThat(counts(runPages(numbered(3, 5)))).isEqualTo(Map.of("unchanged", 3000L));
+    assertThat(mount.requests("CREATE_BATCH")).isEqualTo(3 * 4 + 1);
+    assertThat(mount.requests("LIST_DIRECTORY")).isEqualTo(1 + 1 + 3);
+  }
+
+  @Test
+  void each_key_is_imported_or_skipped() throws IOException {
+    String longest = "é".repeat(127) + "x";
+    List<String> bad =
+        List.of("../up", "./here", "/root", "a//b", "d/..", "nul\0", longest + "x", "huge", "cold");
+    List<String> good =
+        List.of(" +%20", "\1", "empty=0", "marker/", "six=6442450944", "ä/", "ä/😀", longest);
+    List<String> page = new ArrayList<>(bad.subList(0, 7));
+    page.addAll(good);
+    page.addAll(List.of("=0", "huge=" + (6L << 40), "cold=1=archived", "data/=3"));
+
+    TreeStatus status = runPages(List.of(page));
+
+    assertThat(tree()).containsAll(good).contains("data/").hasSize(good.size() + 1);
+    assertThat(reported(status, TreeProblem.Kind.SKIPPED))
+        .containsAll(bad)
+        .contains("data/")
+        .hasSize(bad.size() + 1);
+    assertThat(find("empty").mode()).isEqualTo(0640);
+    assertThat(find("marker").mode()).isEqualTo(0750);
+    assertThat(counts(runPages(List.of(page)))).isEqualTo(Map.of("unchanged", 6L, "skipped", 10L));
+  }
+
+  @Test
+  void a_directory_wins_over_an_object_of_its_name_in_any_order_of_pages() throws IOException {
+    threads = 1;
+    List<List<String>> pages =
+        List.of(List.of("a", "a.txt"), List.of("a/b", "b", "b/c/d"), List.of("c/d"), List.of("c"));
+
+    for (boolean dryRun : new boolean[] {true, false, false}) {
+      request.setDryRun(dryRun);
+      assertThat(reported(runPages(pages), TreeProblem.Kind.SKIPPED))
+          .containsExactlyInAnyOrder("a", "b", "c");
+    }
+    assertThat(tree()).containsExactly("a/", "a/b", "a.txt", "b/", "b/c/", "b/c/d", "c/", "c/d");
+  }
+
+  @Test
+  void a_refresh_follows_the_source_keeps_local_changes_and_does_what_its_dry_run_said()
+      throws IOException {
+    run(
+        "changed",
+        "cold",
+        "dir/x",
+        "edited",
+        "edited-gone",
+        "file",
+        "gone",
+        "marked/",
+        "marked/x",
+        "old/deep/x",
+        "renamed",
+        "same",
+        "x.log");
+    mount.vfs.setAttributes(change("changed").setMode(04600).setUid(7));
+    mount.vfs.setAttributes(change("edited").setLength(9));
+    mount.vfs.setAttributes(change("edited-gone").setLength(9));
+    mount.namespace.mutator().rename(ROOT, name("renamed"), ROOT, name("moved"));
+    mount.vfs.make(OWNER, ROOT, name("mine"), FileType.REGULAR, 0644, 0);
+    mount.vfs.make(OWNER, ROOT, name("outputs"), FileType.DIRECTORY, 0755, 0);
+    InodeId before = find("changed").id();
+    List<String> unchanged = tree();
+    String[] listing = {
+      "changed=2", "cold=1=archived", "dir", "edited=2", "file/x", "marked/", "mine", "new", "same"
+    };
+    request.setDelete(true).addExclude("*.log");
+
+    request.setDryRun(true);
+    TreeStatus preview = run(listing);
+    assertThat(tree()).isEqualTo(unchanged);
+    request.setDryRun(false);
+    TreeStatus status = run(listing);
+
+    assertThat(tree())
+        .containsExactly(
+            "changed=2",
+            "cold",
+            "dir",
+            "edited=9",
+            "edited-gone=9",
+            "file/",
+            "file/x",
+            "marked/",
+            "mine=0",
+            "moved",
+            "new",
+            "outputs/",
+            "same",
+            "x.log");
+    assertThat(reported(status, TreeProblem.Kind.KEPT))
+        .containsExactlyInAnyOrder("edited", "edited-gone", "mine");
+    assertThat(find("changed").id()).isNotEqualTo(before);
+    assertThat(find("changed")).extracting("mode", "uid").containsExactly(0600, 7);
+    assertThat(counts(status)).isEqualTo(counts(preview)).containsEntry("removed", 5L);
+    assertThat(reported(preview, TreeProblem.Kind.WOULD_REMOVE))
+        .containsExactlyInAnyOrder(
+            "dir/x", "dir/", "file", "gone", "marked/x", "old/deep/x", "old/deep/", "old/");
+    assertThat(reported(preview, TreeProblem.Kind.WOULD_ADD))
+        .containsExactlyInAnyOrder("dir", "file/x", "new");
+  }
+
+  @Test
+  void nothing_is_removed_without_delete_or_after_an_incomplete_listing_or_for_another_prefix()
+      throws IOException {
+    run("a", "b");
+
+    assertThat(reported(run("a/x"), TreeProblem.Kind.SKIPPED)).containsExactly("a/x");
+    request.setDelete(true);
+    isComplete = false;
+    assertThatThrownBy(() -> run("a")).hasMessage("the listing is incomplete");
+    isComplete = true;
+    request.setPrefix("set/v2/");
+    run();
+
+    assertThat(tree()).containsExactly("a", "b");
+  }
+
+  @Test
+  void a_file_in_a_recreated_directory_is_updated_in_any_raft_group() throws IOException {
+    run("d/f");
+    mount.vfs.setAttributes(change("d/f").setMode(0600));
+    for (int size = 2; size < 6; size++) {
+      InodeId next = mount.vfs.make(OWNER, ROOT, name("next"), FileType.DIRECTORY, 0755, 0).id();
+      mount.namespace.mutator().rename(find("d").id(), name("f"), next, name("f"));
+      mount.namespace.mutator().rename(ROOT, name("next"), ROOT, name("d"));
+
+      assertThat(counts(run("d/f=" + size))).isEqualTo(Map.of("updated", 1L));
+
+      assertThat(tree()).containsExactly("d/", "d/f=" + size);
+      assertThat(find("d/f").mode()).isEqualTo(0600);
+    }
+  }
+
+  @Test
+  void the_callers_permissions_apply_and_links_are_not_followed() throws IOException {
+    request.setUmask(022);
+    run("closed/gone", "closed/old", "gone", "old");
+    mount.vfs.setAttributes(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(01777));
+    mount.vfs.symlink(OWNER, ROOT, name("link"), name("."));
+    caller = USER;
+    request.setDelete(true);
+
+    TreeStatus status = run("closed/d/x", "closed/new", "closed/old=2", "link/x", "new", "old=2");
+
+    assertThat(reported(status, TreeProblem.Kind.SKIPPED))
+        .containsExactlyInAnyOrder(
+            "closed/d/x", "closed/gone", "closed/new", "closed/old", "gone", "link/x", "old");
+    assertThat(tree())
+        .containsExactly("closed/", "closed/gone", "closed/old", "gone", "link", "new", "old");
+    assertThat(find("new")).extracting("uid", "gid").containsExactly(10, 20);
+  }
+
+  @Test
+  void a_request_needs_the_sources_nonce_and_stays_in_its_prefix() throws IOException {
+    request.setPrefix("other/");
+    assertThatThrownBy(() -> run("a")).isInstanceOf(TreeJobException.class);
+    request.setPrefix("set/").getSourceBuilder().clearNonce();
+    assertThatThrownBy(() -> run("a")).hasMessageContaining("not registered");
+
+    assertThat(tree()).isEmpty();
+  }
+
+  @Test
+  void concurrent_imports_create_and_update_each_file_once() throws Exception {
+    request.setDelete(true);
+    ExecutorService pool = Executors.newFixedThreadPool(3);
+    try {
+      for (String counted : List.of(ImportJob.ADDED, ImportJob.UPDATED)) {
+        Callable<TreeStatus> job = () -> runPages(numbered(2, counted.length()));
+        long changed = 0;
+        for (Future<TreeStatus> each : pool.invokeAll(List.of(job, job, job))) {
+          assertThat(counts(each.get()).keySet()).isSubsetOf(counted, ImportJob.UNCHANGED);
+          changed += each.get().getCountsOrDefault(counted, 0);
+        }
+        assertThat(changed).isEqualTo(2000);
+      }
+    } finally {
+      pool.shutdownNow();
+    }
+  }
+}
