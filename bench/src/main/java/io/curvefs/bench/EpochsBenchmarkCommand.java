@@ -3,7 +3,7 @@ package io.curvefs.bench;
 import io.curvefs.bench.epochs.EpochsBenchmark;
 import io.curvefs.bench.epochs.EpochsBenchmarkOptions;
 import io.curvefs.bench.epochs.EpochsBenchmarkReport;
-import io.curvefs.cli.quickstart.TrainingDataset;
+import io.curvefs.cli.quickstart.TrainingDataset.DatasetShape;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.LocalInstallation;
@@ -139,8 +139,8 @@ final class EpochsBenchmarkCommand implements Callable<Integer> {
   private EpochsBenchmarkOptions options() {
     int samples = files != null ? files : brief ? 4_000 : 20_000;
     String shardBytes = largeSize != null ? largeSize : brief ? "128M" : "256M";
-    TrainingDataset.DatasetShape shape =
-        new TrainingDataset.DatasetShape(
+    DatasetShape shape =
+        new DatasetShape(
             samples, Math.min(DIRECTORIES_MAX, samples), largeFiles, largeBytes(shardBytes));
     return new EpochsBenchmarkOptions(
         shape,

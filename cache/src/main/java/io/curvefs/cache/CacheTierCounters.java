@@ -12,7 +12,6 @@ public final class CacheTierCounters {
   private final LongAdder misses = new LongAdder();
   private final LongAdder bytesServed = new LongAdder();
 
-  /** Records a hit or a miss for a read of the given size. */
   public void recordRead(boolean hit, int bytes) {
     if (hit) {
       hits.increment();

@@ -2,7 +2,6 @@ package io.curvefs.cache;
 
 /** The unit of caching and eviction on disk: a block or a whole file. */
 public sealed interface DiskCacheEntryId permits SliceBlockId, FileContentVersionId {
-  /** Returns the content size in bytes. */
   long bytes();
 
   /** Returns an equal id that retains no other object, for indexes with millions of entries. */

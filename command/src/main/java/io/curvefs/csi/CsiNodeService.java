@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.proto.Csi.NodeGetCapabilitiesResponse;
 import io.curvefs.proto.Csi.NodeGetInfoResponse;
 import io.curvefs.proto.Csi.NodeGetVolumeStatsRequest;
@@ -99,7 +99,7 @@ public final class CsiNodeService {
 
   private static void bind(CsiVolumeHandle handle, Path staging, Path target, boolean readOnly)
       throws IOException {
-    MountTable.MountEntry staged = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
+    MountEntry staged = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
     if (staged == null) { // a pod would write to the node's disk
       throw new CsiException(
           Status.Code.FAILED_PRECONDITION,
@@ -107,7 +107,7 @@ public final class CsiNodeService {
               + staging
               + " is not visible to the driver: both containers need mountPropagation Bidirectional");
     }
-    MountTable.MountEntry published = NodeMounts.at(target, handle, Status.Code.ALREADY_EXISTS);
+    MountEntry published = NodeMounts.at(target, handle, Status.Code.ALREADY_EXISTS);
     if (published != null) {
       if (published.device().equals(staged.device())
           && NodeMounts.isReadOnly(published) == readOnly) {
@@ -132,8 +132,7 @@ public final class CsiNodeService {
     locks.run(
         target,
         () -> {
-          MountTable.MountEntry published =
-              NodeMounts.at(target, handle, Status.Code.FAILED_PRECONDITION);
+          MountEntry published = NodeMounts.at(target, handle, Status.Code.FAILED_PRECONDITION);
           if (published != null) {
             if (NodeMounts.isDead(published)) {
               NodeMounts.detach(published);
@@ -156,7 +155,7 @@ public final class CsiNodeService {
     CsiException.require(!request.getVolumePath().isEmpty(), "volume_path");
     CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
     String path = request.getVolumePath();
-    MountTable.MountEntry mounted =
+    MountEntry mounted =
         path.startsWith("/")
             ? NodeMounts.at(NodeMounts.path(path, "volume_path"), handle, Status.Code.NOT_FOUND)
             : null;

@@ -2,7 +2,7 @@ package io.curvefs.csi;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.MountSourceAddress;
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
@@ -95,7 +95,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
       CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, Map<String, String> secrets)
       throws IOException {
     String wanted = handle + "\n" + (access.readOnly() ? "ro" : "rw") + "\n";
-    MountTable.MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.ALREADY_EXISTS);
+    MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.ALREADY_EXISTS);
     if (mounted != null && !NodeMounts.isDead(mounted)) {
       String staged = readStagingRecord(staging);
       if (!staged.equals(wanted)) {
@@ -172,7 +172,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
     if (!staged.isEmpty() && !staged.startsWith(handle + "\n")) {
       return; // this volume is not staged there
     }
-    MountTable.MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
+    MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
     if (mounted != null && NodeMounts.isDead(mounted)) {
       NodeMounts.detach(mounted);
       log.warn("the mount of {} was dead; its log is in {}", handle, logs(handle));

@@ -77,7 +77,6 @@ public final class DirectoryTrees {
         });
   }
 
-  /** Removes the contents of a directory. */
   public static void empty(Path directory) throws IOException {
     for (Path entry : entries(directory)) {
       remove(entry);

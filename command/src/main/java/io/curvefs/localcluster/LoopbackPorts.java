@@ -81,7 +81,6 @@ public final class LoopbackPorts {
     return true;
   }
 
-  /** Returns whether a process is listening on the port. */
   public static boolean isListening(int port) {
     try (Socket socket = new Socket()) {
       socket.connect(

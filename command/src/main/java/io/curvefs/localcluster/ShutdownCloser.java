@@ -21,7 +21,6 @@ public final class ShutdownCloser implements AutoCloseable {
     Runtime.getRuntime().addShutdownHook(hook);
   }
 
-  /** Registers a resource to be closed. */
   @CanIgnoreReturnValue
   public synchronized <T extends AutoCloseable> T add(T resource) {
     open.push(resource);

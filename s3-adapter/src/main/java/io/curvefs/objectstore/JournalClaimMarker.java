@@ -1,9 +1,8 @@
 package io.curvefs.objectstore;
 
+import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -30,13 +29,9 @@ public record JournalClaimMarker(String fsUuid, String journal, int session, int
    * @param location the journal's host and directory
    */
   static JournalClaimMarker of(String fsUuid, byte[] location, int session) {
-    try {
-      byte[] hash = MessageDigest.getInstance("SHA-256").digest(location);
-      return new JournalClaimMarker(
-          fsUuid, HexFormat.of().formatHex(hash, 0, ID_BYTES), session, location.length);
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("every Java has SHA-256", e);
-    }
+    byte[] hash = Checksums.sha256(location);
+    return new JournalClaimMarker(
+        fsUuid, HexFormat.of().formatHex(hash, 0, ID_BYTES), session, location.length);
   }
 
   /** Lists all claims of a file system. */

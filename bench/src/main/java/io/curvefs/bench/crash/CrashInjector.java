@@ -1,6 +1,6 @@
 package io.curvefs.bench.crash;
 
-import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.runtime.fault.CrashPoint.ProcessRole;
 import java.io.IOException;
 import java.util.List;
 import java.util.Random;
@@ -28,7 +28,7 @@ final class CrashInjector {
     Random serversRandom = new Random(seed);
     serverKiller =
         new ProcessKiller(
-            CrashPoint.ProcessRole.METASERVER,
+            ProcessRole.METASERVER,
             servers,
             () -> leader(servers, serversRandom),
             checks,
@@ -38,7 +38,7 @@ final class CrashInjector {
     Random mountsRandom = new Random(seed + 1);
     mountKiller =
         new ProcessKiller(
-            CrashPoint.ProcessRole.CLIENT,
+            ProcessRole.CLIENT,
             mounts,
             () -> mounts.get(mountsRandom.nextInt(mounts.size())),
             checks,

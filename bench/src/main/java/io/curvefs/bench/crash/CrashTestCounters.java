@@ -1,6 +1,7 @@
 package io.curvefs.bench.crash;
 
 import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.runtime.fault.CrashPoint.ProcessRole;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -75,13 +76,13 @@ final class CrashTestCounters {
    *
    * @param at the crash point that triggered; empty if the process was killed with SIGKILL
    */
-  void recordDeath(CrashPoint.ProcessRole role, Optional<CrashPoint> at) {
-    (role == CrashPoint.ProcessRole.METASERVER ? serverKills : clientKills).incrementAndGet();
+  void recordDeath(ProcessRole role, Optional<CrashPoint> at) {
+    (role == ProcessRole.METASERVER ? serverKills : clientKills).incrementAndGet();
     at.map(deathsAt::get).ifPresent(AtomicLong::incrementAndGet);
   }
 
   /** Returns the role's crash points that have triggered least often. */
-  List<CrashPoint> leastHitPoints(CrashPoint.ProcessRole role) {
+  List<CrashPoint> leastHitPoints(ProcessRole role) {
     Map<Long, List<CrashPoint>> byDeaths =
         CrashPoint.of(role).stream()
             .collect(Collectors.groupingBy(deathsAt()::get, TreeMap::new, Collectors.toList()));

@@ -53,7 +53,6 @@ public record CrashTestReport(
     return values;
   }
 
-  /** Returns the human-readable report. */
   public String text() {
     StringBuilder text = new StringBuilder();
     values().forEach((key, value) -> text.append("%-26s %s%n".formatted(key, value)));

@@ -41,7 +41,6 @@ final class SyscallFile implements AutoCloseable {
     return (int) checked("write", LibC.INSTANCE.pwrite(descriptor, bytes, bytes.length, offset));
   }
 
-  /** Reads the whole file. */
   byte[] readAll() throws IOException {
     byte[] all = new byte[0];
     byte[] piece = new byte[PIECE_BYTES];

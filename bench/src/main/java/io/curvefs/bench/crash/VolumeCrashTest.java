@@ -43,7 +43,6 @@ public final class VolumeCrashTest {
     this.findings = new CrashTestCounters(installation::logStep);
   }
 
-  /** Runs all scenarios once. */
   public CrashTestReport run() throws IOException {
     findings.log("starting three metaservers and two mounts");
     CrashTestCluster cluster = new CrashTestCluster(installation);

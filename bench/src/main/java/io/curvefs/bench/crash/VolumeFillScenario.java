@@ -117,7 +117,6 @@ final class VolumeFillScenario {
         });
   }
 
-  /** Deletes files at random. */
   void delete(int percent) throws IOException {
     List<Long> doomed = new ArrayList<>(files.keySet());
     Collections.shuffle(doomed, random);

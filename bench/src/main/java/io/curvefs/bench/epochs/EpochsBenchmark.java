@@ -57,7 +57,6 @@ public final class EpochsBenchmark {
     report = new EpochsBenchmarkReport(options, dataset);
   }
 
-  /** Runs all measurements once. */
   public EpochsBenchmarkReport run() throws IOException {
     installation.logStep("starting S3, metaserver, memcached");
     cluster.start(options, dataset.bytes());

@@ -1,7 +1,7 @@
 package io.curvefs.bench.epochs;
 
 import io.curvefs.cli.bench.BenchOptionValidator;
-import io.curvefs.cli.quickstart.TrainingDataset;
+import io.curvefs.cli.quickstart.TrainingDataset.DatasetShape;
 
 /**
  * Parameters of the epochs benchmark.
@@ -16,7 +16,7 @@ import io.curvefs.cli.quickstart.TrainingDataset;
  * @param seed random seed for file contents and read orders
  */
 public record EpochsBenchmarkOptions(
-    TrainingDataset.DatasetShape shape,
+    DatasetShape shape,
     int readers,
     int warmupThreads,
     int rounds,
@@ -54,10 +54,10 @@ public record EpochsBenchmarkOptions(
   }
 
   /** Returns the shape of the smaller dataset used for JIT warmup. */
-  TrainingDataset.DatasetShape jitWarmupShape() {
+  DatasetShape jitWarmupShape() {
     int samples =
         Math.max(1, Math.min(JIT_WARMUP_SAMPLES_MAX, shape.samples() / JIT_WARMUP_DIVISOR));
-    return new TrainingDataset.DatasetShape(
+    return new DatasetShape(
         samples,
         1,
         Math.min(1, shape.shards()),

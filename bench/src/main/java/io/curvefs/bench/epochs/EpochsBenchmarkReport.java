@@ -89,13 +89,13 @@ public final class EpochsBenchmarkReport {
                 options.shape().samples(),
                 options.shape().shards(),
                 ByteSize.text(options.shape().shardBytes()),
-                ByteSize.text((double) bytes),
+                ByteSize.text(bytes),
                 options.readers(),
                 options.warmupThreads(),
                 options.latencyMillis(),
                 options.s3BytesPerSecond() == 0
                     ? ""
-                    : " and " + ByteSize.text((double) options.s3BytesPerSecond()) + "/s",
+                    : " and " + ByteSize.text(options.s3BytesPerSecond()) + "/s",
                 options.seed()));
     text.append(
         "Shuffled epochs, each in an order of its own; medians of %d rounds where warm; %d wrong bytes; %.0f s.%n"

@@ -11,6 +11,7 @@ import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -22,7 +23,6 @@ import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -61,8 +61,6 @@ final class CacheDirectory {
    */
   private static final int RESTORE_ATTEMPTS_MAX = 16;
 
-  private static final FileAttribute<?> OWNER_ONLY_FILE = permissions("rw-------");
-  static final FileAttribute<?> OWNER_ONLY_DIRECTORY = permissions("rwx------");
   private static final Set<PosixFilePermission> PINNED =
       PosixFilePermissions.fromString("r--------");
   private static final Set<PosixFilePermission> NOT_PINNED =
@@ -83,7 +81,7 @@ final class CacheDirectory {
 
   private final AtomicLong temporaries = new AtomicLong();
 
-  private final DirectFileWriter newFile = new DirectFileWriter(OWNER_ONLY_FILE);
+  private final DirectFileWriter newFile = new DirectFileWriter(LocalFiles.OWNER_ONLY_FILE);
 
   /** Not every file system supports O_DIRECT. */
   private volatile boolean readsDirectly = true;
@@ -108,7 +106,7 @@ final class CacheDirectory {
     Path root = directory.resolve(namespace.toString());
     try {
       if (!Files.exists(directory, NOFOLLOW_LINKS)) {
-        Files.createDirectories(directory, OWNER_ONLY_DIRECTORY);
+        Files.createDirectories(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
       }
       requirePrivate(directory);
       makeDirectory(root);
@@ -153,7 +151,7 @@ final class CacheDirectory {
    */
   private static UserPrincipal ownerOfNewFile(Path directory) throws IOException {
     Path probe = directory.resolve(".owner-" + UUID.randomUUID() + TEMPORARY_SUFFIX);
-    Files.createFile(probe, OWNER_ONLY_FILE);
+    Files.createFile(probe, LocalFiles.OWNER_ONLY_FILE);
     try {
       return Files.getOwner(probe, NOFOLLOW_LINKS);
     } finally {
@@ -287,7 +285,8 @@ final class CacheDirectory {
       try {
         plain = write(temporary, id, content, tail);
       } catch (NoSuchFileException e) {
-        Files.createDirectories(shard, OWNER_ONLY_DIRECTORY); // first block in this shard
+        Files.createDirectories(
+            shard, LocalFiles.OWNER_ONLY_DIRECTORY); // first block in this shard
         plain = write(temporary, id, content, tail);
       }
       if (pinned) {
@@ -396,7 +395,6 @@ final class CacheDirectory {
     }
   }
 
-  /** Whether a file is pinned. */
   static boolean isPinned(PosixFileAttributes attributes) {
     return attributes.permissions().equals(PINNED);
   }
@@ -492,7 +490,8 @@ final class CacheDirectory {
   void probe() throws IOException {
     Path file = blocks.resolveSibling("." + writerId + "-probe" + TEMPORARY_SUFFIX);
     try (FileChannel channel =
-        FileChannel.open(file, Set.of(CREATE, READ, WRITE, DELETE_ON_CLOSE), OWNER_ONLY_FILE)) {
+        FileChannel.open(
+            file, Set.of(CREATE, READ, WRITE, DELETE_ON_CLOSE), LocalFiles.OWNER_ONLY_FILE)) {
       channel.write(ByteBuffer.allocate(1), 0);
       channel.force(true);
       channel.read(ByteBuffer.allocate(1), 0);
@@ -514,13 +513,9 @@ final class CacheDirectory {
 
   private static void makeDirectory(Path directory) throws IOException {
     try {
-      Files.createDirectory(directory, OWNER_ONLY_DIRECTORY);
+      Files.createDirectory(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
     } catch (FileAlreadyExistsException e) {
       // Another thread or process created it first.
     }
-  }
-
-  private static FileAttribute<?> permissions(String text) {
-    return PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(text));
   }
 }

@@ -110,7 +110,6 @@ final class CacheDirectoryLimits {
     return most - most / RESCAN_DIVISOR * otherProcesses;
   }
 
-  /** Returns the current capacity and usage. */
   TierSpace capacity() throws IOException {
     return new TierSpace(
         Math.max(0, Math.min(limit(), shareOf(bytesMaxNow))), index.bytes(), index.heldBytes());

@@ -5,6 +5,7 @@ import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.disk.DiskCacheIndex.ScannedFile;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
@@ -67,7 +68,7 @@ final class CacheDirectoryScanner {
    * @throws IOException if the directory cannot be listed; the next scan then starts over
    */
   synchronized void scan(long nowMillis) throws IOException {
-    List<DiskCacheIndex.ScannedFile> found = new ArrayList<>();
+    List<ScannedFile> found = new ArrayList<>();
     Set<Integer> scannedShards = new HashSet<>();
     Map<Integer, FileTime> settled = new HashMap<>();
     Instant abandonedBefore = clock.instant().minus(TEMPORARY_AGE_MAX);
@@ -95,15 +96,14 @@ final class CacheDirectoryScanner {
       scannedShards.forEach(index::removeUnseen);
       index.addWrittenByOthers(found);
     } else {
-      found.sort(Comparator.comparingLong(DiskCacheIndex.ScannedFile::modifiedMillis).reversed());
+      found.sort(Comparator.comparingLong(ScannedFile::modifiedMillis).reversed());
       index.addPreexisting(found);
     }
     shardMtimes.putAll(settled);
     complete = true;
   }
 
-  private void scanCopies(Instant abandonedBefore, List<DiskCacheIndex.ScannedFile> found)
-      throws IOException {
+  private void scanCopies(Instant abandonedBefore, List<ScannedFile> found) throws IOException {
     WholeFileCopyRegistry copies = directory.copies();
     // copies created after this point may be missing from the listing
     List<WholeFileCopy> known = copies.all();
@@ -126,8 +126,7 @@ final class CacheDirectoryScanner {
       }
       WholeFileCopy copy = copies.find(file);
       if (!index.markSeen(file) && copy != null) {
-        found.add(
-            new DiskCacheIndex.ScannedFile(file, copy.isPinned(), changedAt(path).toMillis()));
+        found.add(new ScannedFile(file, copy.isPinned(), changedAt(path).toMillis()));
       }
     }
     known.stream().filter(copy -> !there.contains(copy.file())).forEach(copies::unregister);
@@ -141,7 +140,7 @@ final class CacheDirectoryScanner {
     }
   }
 
-  private void visit(Path file, Instant abandonedBefore, List<DiskCacheIndex.ScannedFile> found)
+  private void visit(Path file, Instant abandonedBefore, List<ScannedFile> found)
       throws IOException {
     String name = file.getFileName().toString();
     SliceBlockId id = CacheDirectory.parseBlockName(name);
@@ -159,8 +158,7 @@ final class CacheDirectoryScanner {
         }
       } else if (CachedBlockFileFormat.isValidFileLength(id, is.size())) {
         found.add(
-            new DiskCacheIndex.ScannedFile(
-                id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis()));
+            new ScannedFile(id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis()));
       } else {
         hangDetector.call(() -> Files.deleteIfExists(file));
       }

@@ -6,6 +6,7 @@ import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.disk.DiskCacheIndex.SpaceClaimResult;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -312,18 +313,17 @@ final class CacheFileWriter {
    * Reserves space, evicting as needed. The limit is computed only once, so that a disk that frees
    * space lazily does not cause the whole cache to be evicted.
    */
-  private DiskCacheIndex.SpaceClaimResult reserveSpace(DiskCacheEntryId id, boolean force)
-      throws IOException {
+  private SpaceClaimResult reserveSpace(DiskCacheEntryId id, boolean force) throws IOException {
     long limit = limits.limit();
     boolean evicted = false;
-    DiskCacheIndex.SpaceClaimResult claim = index.claim(id, limit, limits.filesMax(), force);
-    while (claim == DiskCacheIndex.SpaceClaimResult.EVICT_FIRST && evictNext()) {
+    SpaceClaimResult claim = index.claim(id, limit, limits.filesMax(), force);
+    while (claim == SpaceClaimResult.EVICT_FIRST && evictNext()) {
       evicted = true;
       claim = index.claim(id, limit, limits.filesMax(), force);
     }
-    if (claim == DiskCacheIndex.SpaceClaimResult.GRANTED && evicted && limits.isFull(id)) {
+    if (claim == SpaceClaimResult.GRANTED && evicted && limits.isFull(id)) {
       index.unclaim(id);
-      return DiskCacheIndex.SpaceClaimResult.REFUSED;
+      return SpaceClaimResult.REFUSED;
     }
     return claim;
   }

@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.disk.MountHeartbeatFile.PeerMounts;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -41,8 +42,7 @@ final class CacheIndexRefresher implements AutoCloseable {
    * Used when the heartbeat fails: assumes another process, with time 0 so that no subdirectory
    * counts as settled.
    */
-  private static final MountHeartbeatFile.PeerMounts UNKNOWN =
-      new MountHeartbeatFile.PeerMounts(1, 0, 0, 0);
+  private static final PeerMounts UNKNOWN = new PeerMounts(1, 0, 0, 0);
 
   private final CacheDirectory directory;
   private final CacheDirectoryScanner scanner;
@@ -151,8 +151,8 @@ final class CacheIndexRefresher implements AutoCloseable {
    * is present.
    */
   @CanIgnoreReturnValue
-  private MountHeartbeatFile.PeerMounts heartbeat() {
-    MountHeartbeatFile.PeerMounts others = UNKNOWN;
+  private PeerMounts heartbeat() {
+    PeerMounts others = UNKNOWN;
     try {
       others = hangDetector.call(() -> directory.heartbeatFile().heartbeat(limits.ownBytesMax()));
       limits.setOthers(others);
@@ -185,7 +185,7 @@ final class CacheIndexRefresher implements AutoCloseable {
     scanLock.lock();
     try {
       scanLockHolder = Thread.currentThread();
-      MountHeartbeatFile.PeerMounts others = heartbeat();
+      PeerMounts others = heartbeat();
       // keep scanning until the other processes have left
       if (rescanNeeded.getAndSet(others.count() > 0)) {
         scanNow(others.nowMillis());

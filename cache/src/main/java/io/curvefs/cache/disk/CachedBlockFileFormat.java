@@ -2,10 +2,10 @@ package io.curvefs.cache.disk;
 
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
-import java.util.zip.CRC32C;
 
 /**
  * The on-disk format of a cached block, version 1, all integers big-endian:
@@ -151,15 +151,11 @@ final class CachedBlockFileFormat {
     tail.putLong(MAGIC).putInt(VERSION);
     tail.putLong(namespace.getMostSignificantBits()).putLong(namespace.getLeastSignificantBits());
     tail.putLong(id.slice()).putInt(id.index()).putInt(id.length());
-    CRC32C checksum = new CRC32C();
-    checksum.update(tail.duplicate().flip());
-    tail.putInt((int) checksum.getValue());
+    tail.putInt(Checksums.crc32c(tail.duplicate().flip()));
   }
 
   /** Returns the checksum of the {@link #CHECKSUM_UNIT_BYTES} range that starts at {@code from}. */
   private static int checksum(ByteBuffer part, int from) {
-    CRC32C checksum = new CRC32C();
-    checksum.update(part.slice(from, Math.min(CHECKSUM_UNIT_BYTES, part.limit() - from)));
-    return (int) checksum.getValue();
+    return Checksums.crc32c(part.slice(from, Math.min(CHECKSUM_UNIT_BYTES, part.limit() - from)));
   }
 }

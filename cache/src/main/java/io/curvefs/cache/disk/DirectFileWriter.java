@@ -41,7 +41,6 @@ final class DirectFileWriter {
     return permissions;
   }
 
-  /** Creates a sparse file of the given length. */
   void createSparse(Path file, long length) throws IOException {
     try (FileChannel channel = FileChannel.open(file, Set.of(CREATE_NEW, WRITE), permissions)) {
       channel.write(ByteBuffer.allocate(1), length - 1);

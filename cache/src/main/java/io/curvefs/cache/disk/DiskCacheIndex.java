@@ -140,7 +140,6 @@ final class DiskCacheIndex {
 
   // ---- accesses ----
 
-  /** Records a hit on the block. */
   synchronized void recordHit(DiskCacheEntryId id) {
     DiskIndexEntry known = find(id);
     if (known == null) {
@@ -409,7 +408,6 @@ final class DiskCacheIndex {
     return true;
   }
 
-  /** Marks the block as pinned. */
   synchronized void markPinned(DiskCacheEntryId id) {
     DiskIndexEntry known = find(id);
     if (known != null) {

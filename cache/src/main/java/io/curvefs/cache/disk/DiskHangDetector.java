@@ -150,7 +150,6 @@ final class DiskHangDetector {
     return isHanging() || (someStuck && anyTooLong(operation -> id.equals(operation.id)));
   }
 
-  /** Returns whether the thread is hung in a disk operation. */
   boolean isStuck(Thread thread) {
     boolean stuck = anyTooLong(operation -> operation.thread == thread);
     if (stuck) {

@@ -6,6 +6,7 @@ import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
@@ -51,7 +52,6 @@ final class WholeFileCopyRegistry {
     return root;
   }
 
-  /** Returns all known copies. */
   List<WholeFileCopy> all() {
     return List.copyOf(copies.values());
   }
@@ -87,7 +87,7 @@ final class WholeFileCopyRegistry {
         return there;
       }
       Path made = temporary.apply(root);
-      Files.createDirectories(made, CacheDirectory.OWNER_ONLY_DIRECTORY);
+      Files.createDirectories(made, LocalFiles.OWNER_ONLY_DIRECTORY);
       try {
         WholeFileCopy.prepare(file, made, context.newFile());
         Files.move(made, directory, ATOMIC_MOVE);

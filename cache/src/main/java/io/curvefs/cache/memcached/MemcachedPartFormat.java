@@ -80,7 +80,6 @@ final class MemcachedPartFormat {
     return keyPrefix + id + ":lease";
   }
 
-  /** Returns whether both formats produce the same keys. */
   boolean hasSameKeys(MemcachedPartFormat other) {
     return keyPrefix.equals(other.keyPrefix);
   }

@@ -249,7 +249,6 @@ public final class MemoryTier implements AutoCloseable {
     frequent.invalidate(id);
   }
 
-  /** Removes all blocks. */
   public void clear() {
     while (readAhead.releaseOldest(Duration.ZERO)) {}
     frequent.invalidateAll();

@@ -132,7 +132,6 @@ public final class PagePool {
     reclaimers.add(reclaimer);
   }
 
-  /** Unregisters a reclaimer added by {@link #addReclaimer}. */
   public void removeReclaimer(PageReclaimer reclaimer) {
     reclaimers.remove(reclaimer);
   }

@@ -1,6 +1,6 @@
 package io.curvefs.cli.backup;
 
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -51,10 +51,10 @@ public final class AtomicFileReplacement implements AutoCloseable {
   }
 
   public void publish() throws IOException {
-    MetaserverLocalFiles.force(partial);
+    LocalFiles.force(partial);
     Files.move(
         partial, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-    MetaserverLocalFiles.force(parent);
+    LocalFiles.force(parent);
   }
 
   @Override

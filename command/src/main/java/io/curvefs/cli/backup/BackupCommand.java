@@ -69,7 +69,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
           (group, rows) -> {
             writer.add(group, rows);
 
-            bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
+            bar.show(writer.rows(), "rows, " + ByteSize.text(writer.bytes()));
           });
       writer.end();
       return new BackupSummary(
@@ -92,7 +92,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
       System.out.printf(
           "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
               + " for %d ms%n",
-          target, cluster, saved.rows, ByteSize.text((double) saved.bytes), saved.heldMillis);
+          target, cluster, saved.rows, ByteSize.text(saved.bytes), saved.heldMillis);
     }
   }
 }

@@ -206,7 +206,6 @@ public final class MetadataSnapshot implements AutoCloseable {
     return header;
   }
 
-  /** Returns the estimated number of rows. */
   public long estimatedRows() {
     return estimatedRows;
   }

@@ -45,7 +45,6 @@ final class BenchFileWorkload {
     }
   }
 
-  /** Creates the directories for the files. */
   void prepare(Path directory) throws IOException {
     Files.createDirectory(directory);
     for (int thread = 0; thread < threads; thread++) {

@@ -1,5 +1,6 @@
 package io.curvefs.cli.bench;
 
+import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import java.util.List;
 
 /**
@@ -9,9 +10,7 @@ import java.util.List;
  * @param latencies the latencies of each thread
  * @param cost resource usage of the mount process; zero if the directory is not on a CurveFS mount
  */
-record BenchMeasurement(
-    double perSecond, List<LatencyRecorder> latencies, MountResourceSampler.MountUsageSample cost) {
-  /** Aggregates the measurements of several rounds. */
+record BenchMeasurement(double perSecond, List<LatencyRecorder> latencies, MountUsageSample cost) {
   static MeasurementSummary summary(List<BenchMeasurement> rounds) {
     long[] nanos =
         rounds.stream()
@@ -19,12 +18,10 @@ record BenchMeasurement(
             .flatMapToLong(LatencyRecorder::nanos)
             .sorted()
             .toArray();
-    MountResourceSampler.MountUsageSample cost =
+    MountUsageSample cost =
         rounds.stream()
             .map(BenchMeasurement::cost)
-            .reduce(
-                MountResourceSampler.MountUsageSample.NONE,
-                MountResourceSampler.MountUsageSample::plus)
+            .reduce(MountUsageSample.NONE, MountUsageSample::plus)
             .dividedBy(rounds.size());
     List<Double> rates = rounds.stream().map(BenchMeasurement::perSecond).toList();
     return new MeasurementSummary(
@@ -49,5 +46,5 @@ record BenchMeasurement(
       List<Double> rounds,
       long medianNanos,
       long p99Nanos,
-      MountResourceSampler.MountUsageSample cost) {}
+      MountUsageSample cost) {}
 }

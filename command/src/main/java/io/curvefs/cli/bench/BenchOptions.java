@@ -59,7 +59,6 @@ public record BenchOptions(
         seed);
   }
 
-  /** Returns the thread counts to measure. */
   List<Integer> threadCounts() {
     return threads == 1 ? List.of(1) : List.of(1, threads);
   }

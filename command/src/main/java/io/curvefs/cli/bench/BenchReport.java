@@ -1,5 +1,6 @@
 package io.curvefs.cli.bench;
 
+import io.curvefs.cli.bench.BenchMeasurement.MeasurementSummary;
 import io.curvefs.cli.bench.BenchResults.MeasurementSeries;
 import io.curvefs.cli.bench.BenchResults.TargetRole;
 import io.curvefs.cli.terminal.TextTable;
@@ -42,7 +43,7 @@ public record BenchReport(
     text.append(
         "Big file %s, %d small files of %s per thread. Rounds: %d; medians are reported.%n"
             .formatted(
-                ByteSize.text((double) options.bigFileBytes()),
+                ByteSize.text(options.bigFileBytes()),
                 options.smallFiles(),
                 ByteSize.text(options.smallBytes()),
                 options.rounds()));
@@ -63,7 +64,7 @@ public record BenchReport(
       text.append("\nCost to the mount, mean of the rounds\n").append(costs());
       text.append(
           "Mount process %d: %.1f s of CPU time in total, %s peak memory.%n"
-              .formatted(probe.pid(), cpuSecondsAll(), ByteSize.text((double) residentBytesPeak)));
+              .formatted(probe.pid(), cpuSecondsAll(), ByteSize.text(residentBytesPeak)));
     }
     return text.toString();
   }
@@ -85,8 +86,7 @@ public record BenchReport(
     for (BenchOperation item : BenchOperation.values()) {
       List<String> cells = new ArrayList<>(List.of(item.title()));
       for (int threads : options.threadCounts()) {
-        BenchMeasurement.MeasurementSummary summary =
-            results.summary(place, new MeasurementSeries(item, threads));
+        MeasurementSummary summary = results.summary(place, new MeasurementSeries(item, threads));
         cells.add(rate(item, summary.perSecond()));
         cells.add(duration(summary.medianNanos()));
         cells.add(duration(summary.p99Nanos()));
@@ -199,7 +199,7 @@ public record BenchReport(
   }
 
   private Map<String, Object> item(TargetRole place, BenchTarget target, MeasurementSeries series) {
-    BenchMeasurement.MeasurementSummary summary = results.summary(place, series);
+    MeasurementSummary summary = results.summary(place, series);
     String unit = series.item().big() ? "bytes_per_second" : "files_per_second";
     Map<String, Object> values = new LinkedHashMap<>();
     values.put("item", series.item().key());

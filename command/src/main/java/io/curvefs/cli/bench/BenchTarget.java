@@ -1,5 +1,6 @@
 package io.curvefs.cli.bench;
 
+import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.localcluster.DirectoryTrees;
@@ -50,7 +51,7 @@ record BenchTarget(Path directory, Path files, @Nullable MountResourceSampler pr
         : "the mount drops memory, disk, page and metadata caches; the object store keeps its own";
   }
 
-  MountResourceSampler.MountUsageSample cost() throws IOException {
-    return probe == null ? MountResourceSampler.MountUsageSample.NONE : probe.read();
+  MountUsageSample cost() throws IOException {
+    return probe == null ? MountUsageSample.NONE : probe.read();
   }
 }

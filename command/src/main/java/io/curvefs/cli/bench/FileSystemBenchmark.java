@@ -2,6 +2,7 @@ package io.curvefs.cli.bench;
 
 import io.curvefs.cli.bench.BenchResults.MeasurementSeries;
 import io.curvefs.cli.bench.BenchResults.TargetRole;
+import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
@@ -60,7 +61,6 @@ public final class FileSystemBenchmark implements AutoCloseable {
     }
   }
 
-  /** Runs all measurements once. */
   public BenchReport run() throws IOException {
     int places = baseline == null ? 1 : 2;
     int rawSteps = raw == null ? 0 : RAW_S3_OPERATIONS.size();
@@ -150,12 +150,12 @@ public final class FileSystemBenchmark implements AutoCloseable {
     for (int thread = 0; thread < round.threads; thread++) {
       latencies.add(new LatencyRecorder(share.work.operations(item)));
     }
-    MountResourceSampler.MountUsageSample before = share.target.cost();
+    MountUsageSample before = share.target.cost();
     double seconds =
         workers.run(
             round.threads,
             thread -> share.work.run(item, share.files, thread, latencies.get(thread)));
-    MountResourceSampler.MountUsageSample cost = share.target.cost().since(before);
+    MountUsageSample cost = share.target.cost().since(before);
     long amount =
         item.big() ? round.bigBytes() : latencies.stream().mapToLong(LatencyRecorder::count).sum();
     BenchMeasurement measured = new BenchMeasurement(amount / seconds, latencies, cost);

@@ -85,7 +85,6 @@ public record MountRequestCounts(
     return Math.round(s3.getOrDefault(verb, 0.0));
   }
 
-  /** Returns the total number of metadata requests. */
   public long metadataTotal() {
     return Math.round(metadata.values().stream().mapToDouble(Double::doubleValue).sum());
   }

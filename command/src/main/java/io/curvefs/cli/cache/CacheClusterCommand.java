@@ -1,6 +1,7 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
+import io.curvefs.cli.cache.MemcachedProbe.ProbeResult;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -51,16 +52,18 @@ public final class CacheClusterCommand {
 
   private static final String SWITCH_NOTICE = "; its mounts switch within seconds";
 
+  abstract static class NamedCacheClusterCommand extends MetaServerRequestCommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
+    String name;
+  }
+
   @Command(
       name = "add",
       description = {
         "Register memcached servers as a named cache cluster. Each server is checked first.",
         "With --replace, these servers replace those of an existing cluster."
       })
-  static final class CacheClusterAddCommand extends MetaServerRequestCommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
-    private String name;
-
+  static final class CacheClusterAddCommand extends NamedCacheClusterCommand {
     @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
     private String addresses;
 
@@ -92,8 +95,8 @@ public final class CacheClusterCommand {
       return 0;
     }
 
-    static void requireUsable(List<MemcachedProbe.ProbeResult> asked) throws IOException {
-      List<MemcachedProbe.ProbeResult> unresponsive =
+    static void requireUsable(List<ProbeResult> asked) throws IOException {
+      List<ProbeResult> unresponsive =
           asked.stream().filter(state -> !state.isResponsive()).toList();
       if (!unresponsive.isEmpty()) {
         throw new IOException(
@@ -103,19 +106,16 @@ public final class CacheClusterCommand {
                 + ": check that it is running and reachable from this host, or register it anyway"
                 + " with --force");
       }
-      List<MemcachedProbe.ProbeResult> narrow =
-          asked.stream().filter(MemcachedProbe.ProbeResult::isItemLimitTooSmall).toList();
+      List<ProbeResult> narrow = asked.stream().filter(ProbeResult::isItemLimitTooSmall).toList();
       if (!narrow.isEmpty()) {
         throw new IOException(
             "%s accepts items up to %s, which is too small for block parts: %s"
                 .formatted(
-                    named(narrow),
-                    ByteSize.text((double) narrow.get(0).itemBytesMax()),
-                    ITEM_SIZE_HINT));
+                    named(narrow), ByteSize.text(narrow.get(0).itemBytesMax()), ITEM_SIZE_HINT));
       }
     }
 
-    private static String named(List<MemcachedProbe.ProbeResult> states) {
+    private static String named(List<ProbeResult> states) {
       String more = states.size() == 1 ? "" : " (and " + (states.size() - 1) + " more)";
       return "memcached server " + states.get(0).server() + more;
     }
@@ -127,10 +127,7 @@ public final class CacheClusterCommand {
         "Add memcached servers to a cache cluster, or change their weights.",
         "Mounts keep running, and only the share of these servers moves."
       })
-  static final class AddServer extends MetaServerRequestCommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
-    private String name;
-
+  static final class AddServer extends NamedCacheClusterCommand {
     @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
     private String addresses;
 
@@ -157,10 +154,7 @@ public final class CacheClusterCommand {
         "Remove memcached servers from a cache cluster. They are not contacted.",
         "Mounts keep running, and fetch only the share of these servers again."
       })
-  static final class RemoveServer extends MetaServerRequestCommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
-    private String name;
-
+  static final class RemoveServer extends NamedCacheClusterCommand {
     @Parameters(
         index = "1",
         paramLabel = "HOST:PORT[,...]",
@@ -204,15 +198,13 @@ public final class CacheClusterCommand {
    */
   private static Map<HostPort, Long> probe(List<HostPort> required, List<HostPort> others)
       throws IOException {
-    List<MemcachedProbe.ProbeResult> states =
+    List<ProbeResult> states =
         MemcachedProbe.probeAll(
             Stream.concat(required.stream(), others.stream()).distinct().toList());
     CacheClusterAddCommand.requireUsable(states.subList(0, required.size()));
     return states.stream()
-        .filter(MemcachedProbe.ProbeResult::isResponsive)
-        .collect(
-            Collectors.toMap(
-                MemcachedProbe.ProbeResult::server, state -> state.capacity().usableBytes()));
+        .filter(ProbeResult::isResponsive)
+        .collect(Collectors.toMap(ProbeResult::server, state -> state.capacity().usableBytes()));
   }
 
   private static String size(String name, CacheMembers members) {
@@ -262,7 +254,7 @@ public final class CacheClusterCommand {
               .flatMap(status -> addresses(status.getCluster()).stream())
               .distinct()
               .toList();
-      Map<HostPort, MemcachedProbe.ProbeResult> states = new LinkedHashMap<>();
+      Map<HostPort, ProbeResult> states = new LinkedHashMap<>();
       MemcachedProbe.probeAll(everyServer).forEach(state -> states.put(state.server(), state));
       if (json) {
         JsonOutput.print(all.stream().map(status -> describe(status, states)).toList());
@@ -284,20 +276,19 @@ public final class CacheClusterCommand {
       return 0;
     }
 
-    private static MemcachedProbe.ProbeResult stateOf(
-        HostPort server, Map<HostPort, MemcachedProbe.ProbeResult> states) {
+    private static ProbeResult stateOf(HostPort server, Map<HostPort, ProbeResult> states) {
       return Objects.requireNonNull(states.get(server), "every server was asked");
     }
 
-    private static String text(MemcachedProbe.ProbeResult state) {
+    private static String text(ProbeResult state) {
       return state.isResponsive()
           ? "memcached %s, %s of %s%s, items up to %s%s"
               .formatted(
                   state.version(),
-                  ByteSize.text((double) state.bytesUsed()),
-                  ByteSize.text((double) state.capacity().totalBytes()),
+                  ByteSize.text(state.bytesUsed()),
+                  ByteSize.text(state.capacity().totalBytes()),
                   ssdText(state.capacity()),
-                  ByteSize.text((double) state.itemBytesMax()),
+                  ByteSize.text(state.itemBytesMax()),
                   state.isItemLimitTooSmall() ? ", too small to be used: " + ITEM_SIZE_HINT : "")
           : "does not respond: " + state.problem();
     }
@@ -308,15 +299,15 @@ public final class CacheClusterCommand {
       }
       return " (%s memory, %s SSD%s)"
           .formatted(
-              ByteSize.text((double) capacity.memoryBytes()),
-              ByteSize.text((double) capacity.ssdBytes()),
+              ByteSize.text(capacity.memoryBytes()),
+              ByteSize.text(capacity.ssdBytes()),
               capacity.flushesAtOnce()
                   ? ""
                   : "; start it with '-o ext_item_age=0' to avoid evictions");
     }
 
     private static JsonObject describe(
-        CacheClusterStatus status, Map<HostPort, MemcachedProbe.ProbeResult> states) {
+        CacheClusterStatus status, Map<HostPort, ProbeResult> states) {
       return new JsonObject()
           .with("name", status.getCluster().getName())
           .with("version", status.getCluster().getVersion())
@@ -331,7 +322,7 @@ public final class CacheClusterCommand {
                   .toList());
     }
 
-    private static JsonObject describe(MemcachedProbe.ProbeResult state) {
+    private static JsonObject describe(ProbeResult state) {
       JsonObject described = new JsonObject();
       described.put("address", state.server().toString());
       described.put("answers", state.isResponsive());
@@ -355,10 +346,7 @@ public final class CacheClusterCommand {
       name = "remove",
       description =
           "Unregister a cache cluster that no file system uses. Its servers are not touched.")
-  static final class CacheClusterRemoveCommand extends MetaServerRequestCommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
-    private String name;
-
+  static final class CacheClusterRemoveCommand extends NamedCacheClusterCommand {
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
@@ -380,10 +368,7 @@ public final class CacheClusterCommand {
         "Make a file system use a cache cluster, replacing any previous one.",
         "Running mounts switch within seconds."
       })
-  static final class CacheClusterBindCommand extends MetaServerRequestCommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
-    private String name;
-
+  static final class CacheClusterBindCommand extends NamedCacheClusterCommand {
     @Option(
         names = "--fs",
         required = true,

@@ -40,14 +40,13 @@ final class WarmupCheckCommand implements Callable<Integer> {
     if (json) {
       JsonOutput.print(values(job));
     } else {
-      System.out.printf(
-          "%d files, %s%n", job.filesCached(), ByteSize.text((double) job.bytesDone()));
+      System.out.printf("%d files, %s%n", job.filesCached(), ByteSize.text(job.bytesDone()));
       for (WarmupTierUsage count : job.tiers()) {
         System.out.printf(
             "  %-9s %d files, %s, %.1f %%%n",
             count.tier().name().toLowerCase(Locale.ROOT),
             count.files(),
-            ByteSize.text((double) count.bytes()),
+            ByteSize.text(count.bytes()),
             percent(job, count));
         if (!count.problem().isEmpty()) {
           System.err.println("curvefs: the counts are incomplete: " + count.problem());

@@ -43,7 +43,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
           "%s: %d files, %s evicted%n",
           count.tier().name().toLowerCase(Locale.ROOT),
           count.files(),
-          ByteSize.text((double) count.bytes()));
+          ByteSize.text(count.bytes()));
     }
     if (job.filesFailed() > 0) {
       WarmupStatusPrinter.printResult(done.mount(), job);

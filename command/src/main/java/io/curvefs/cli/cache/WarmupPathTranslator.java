@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.mount.WarmupControlClient.JobSubmission;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.warmup.WarmupPathListReader;
 import java.io.ByteArrayOutputStream;
@@ -73,8 +73,7 @@ final class WarmupPathTranslator {
   }
 
   /** Adds command-line arguments to the request, as the raw bytes that were typed. */
-  void addArguments(List<String> arguments, WarmupControlClient.JobSubmission request)
-      throws IOException {
+  void addArguments(List<String> arguments, JobSubmission request) throws IOException {
     for (String argument : arguments) {
       request.add(toMountPath(new String(FileNameCodec.bytes(argument), BYTES)).getBytes(BYTES));
     }
@@ -85,8 +84,7 @@ final class WarmupPathTranslator {
    *
    * @param end the line terminator: newline or NUL
    */
-  void addList(InputStream list, char end, WarmupControlClient.JobSubmission request)
-      throws IOException {
+  void addList(InputStream list, char end, JobSubmission request) throws IOException {
     for (String line = line(list, end); line != null; line = line(list, end)) {
       request.add(toMountPath(line).getBytes(BYTES));
     }

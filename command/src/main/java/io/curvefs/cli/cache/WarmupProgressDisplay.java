@@ -43,7 +43,7 @@ final class WarmupProgressDisplay {
           totalsPrinted = true;
           System.err.println(
               "%s files, %s; job %s"
-                  .formatted(job.filesTotal(), ByteSize.text((double) job.bytesTotal()), id));
+                  .formatted(job.filesTotal(), ByteSize.text(job.bytesTotal()), id));
           // otherwise the final report includes it
           if (!job.message().isEmpty() && !job.state().isEnd()) {
             System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));

@@ -6,7 +6,7 @@ import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
@@ -36,8 +36,8 @@ final class WarmupStatusPrinter {
 
   /** Formats the progress, such as {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
   static String progress(WarmupJobStatus job) {
-    String done = ByteSize.text((double) job.bytesDone());
-    String all = ByteSize.text((double) job.bytesTotal());
+    String done = ByteSize.text(job.bytesDone());
+    String all = ByteSize.text(job.bytesTotal());
     return "%s of %s files, %s of %s"
         .formatted(job.filesEndedOfTotal(), job.filesTotal(), done, all);
   }
@@ -76,7 +76,6 @@ final class WarmupStatusPrinter {
     return job.state().name().toLowerCase(Locale.ROOT);
   }
 
-  /** Formats a job as one line. */
   static String line(WarmupJobStatus job) {
     return "%-5d %-6s %-9s %-9s %s%s  %s"
         .formatted(
@@ -100,8 +99,8 @@ final class WarmupStatusPrinter {
       System.out.printf(
           "cached %d files (%s; %s transferred), failed %d, skipped %d, in %s%n",
           job.filesCached(),
-          ByteSize.text((double) job.bytesDone()),
-          ByteSize.text((double) job.bytesMoved()),
+          ByteSize.text(job.bytesDone()),
+          ByteSize.text(job.bytesMoved()),
           job.filesFailed(),
           job.filesSkipped(),
           DurationFormat.formatRunTime(job.runningMillis() / (long) MILLIS));
@@ -133,7 +132,7 @@ final class WarmupStatusPrinter {
     WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
     long offset = 0;
     do {
-      WarmupJobScheduler.ResultPage records = source.read(job.id(), offset);
+      ResultPage records = source.read(job.id(), offset);
       for (int i = 0; i < records.paths().size(); i++) {
         byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
         if (!visitor.accept(path, records.reasons().get(i))) {
@@ -148,7 +147,7 @@ final class WarmupStatusPrinter {
   private static void printFailures(WarmupControlClient mount, WarmupJobStatus job)
       throws IOException {
     WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
-    WarmupJobScheduler.ResultPage records = mount.failed(job.id(), 0);
+    ResultPage records = mount.failed(job.id(), 0);
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
       byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());

@@ -33,7 +33,7 @@ final class WarmupUnpinCommand implements Callable<Integer> {
         WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTierSelection.DISK);
     WarmupJobStatus job = WarmupProgressDisplay.await(mount, mount.request(unpin).begin(), true);
     BlockingWarmupJob.requireDone(job);
-    System.out.println(ByteSize.text((double) job.bytesDone()) + " unpinned");
+    System.out.println(ByteSize.text(job.bytesDone()) + " unpinned");
     return 0;
   }
 }

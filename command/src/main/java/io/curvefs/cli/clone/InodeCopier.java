@@ -1,9 +1,9 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
@@ -34,8 +34,7 @@ final class InodeCopier {
 
   /** Creates a directory that only the owner can enter until {@link #finish}. */
   void makeDirectory(Path copy) throws IOException {
-    Files.createDirectory(
-        copy, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    Files.createDirectory(copy, LocalFiles.OWNER_ONLY_DIRECTORY);
     directories.increment();
   }
 

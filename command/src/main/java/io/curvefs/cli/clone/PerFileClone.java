@@ -62,7 +62,7 @@ public final class PerFileClone {
     System.out.printf(
         "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
         cloned.files(),
-        ByteSize.text((double) cloned.bytes()),
+        ByteSize.text(cloned.bytes()),
         cloned.directories(),
         cloned.others(),
         (System.nanoTime() - begun) / 1e9,
@@ -133,7 +133,7 @@ public final class PerFileClone {
           new TreeCloner.CloneListener() {
             @Override
             public void progressed(TreeCloner.CloneCounts soFar) {
-              String bytes = ByteSize.text((double) soFar.bytes());
+              String bytes = ByteSize.text(soFar.bytes());
               if (bar.isShown()) {
                 bar.show(soFar.names(), bytes);
               } else {

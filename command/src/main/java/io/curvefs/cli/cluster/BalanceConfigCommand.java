@@ -125,7 +125,7 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
         .row("disk-max", limits.getDiskPercentMax() + "%", "maximum disk usage of a server")
         .row(
             "move-rate",
-            rate == 0 ? NO_LIMIT : ByteSize.text((double) rate) + "/s",
+            rate == 0 ? NO_LIMIT : ByteSize.text(rate) + "/s",
             "bandwidth limit per server for copying replicas");
   }
 

@@ -130,9 +130,7 @@ public final class ClientsCommand extends MetaServerRequestCommand {
           known.getOrDefault("token_id", "-"),
           DurationFormat.approximate(Duration.ofMillis(client.getSilentMillis())),
           known.getOrDefault("changes_behind", "-"),
-          known.containsKey("staged_bytes")
-              ? ByteSize.text((double) client.getStagedBytes())
-              : "-");
+          known.containsKey("staged_bytes") ? ByteSize.text(client.getStagedBytes()) : "-");
     }
     return table;
   }

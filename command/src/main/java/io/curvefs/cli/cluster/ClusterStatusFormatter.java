@@ -62,7 +62,6 @@ final class ClusterStatusFormatter {
         + DurationFormat.approximate(since);
   }
 
-  /** Returns the objects for {@code JsonOutput} to print. */
   static List<JsonObject> toJson(List<MetaserverStatus> servers) {
     return servers.stream().map(ClusterStatusFormatter::toJson).toList();
   }

@@ -35,7 +35,6 @@ final class TokenCommand {
   private static final String UPGRADE =
       "upgrade all of them, then run 'curvefs cluster enable-auth'";
 
-  /** Requests a new token from the cluster. */
   static AccessToken create(AdminClient client, Grant.Builder grant, String note)
       throws IOException {
     grant.setId(AccessToken.randomId(new SecureRandom()));

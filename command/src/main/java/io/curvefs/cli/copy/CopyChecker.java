@@ -116,7 +116,7 @@ final class CopyChecker {
   }
 
   private void start(CopyEntry entry) throws IOException {
-    String name = FileNameCodec.of(entry.getPath().toByteArray());
+    String name = FileNameCodec.of(entry.getPath());
     String difference = entry.getProblem();
     try {
       if (difference.isEmpty()) {
@@ -146,7 +146,7 @@ final class CopyChecker {
   private Path resolve(ByteString path) throws ErrorCodeException {
     Path resolved = destination;
     for (ByteString name : CopyRules.names(path)) {
-      resolved = resolved.resolve(FileNameCodec.path(FileNameCodec.of(name.toByteArray())));
+      resolved = resolved.resolve(FileNameCodec.path(FileNameCodec.of(name)));
     }
     return resolved;
   }

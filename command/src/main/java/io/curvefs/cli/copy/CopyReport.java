@@ -51,10 +51,7 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
 
   @Override
   public void skipped(TreeProblem problem) {
-    problem(
-        "skipped",
-        FileNameCodec.of(problem.getPath().toByteArray()),
-        TreeJobHandle.reason(problem));
+    problem("skipped", FileNameCodec.of(problem.getPath()), TreeJobHandle.reason(problem));
   }
 
   private void problem(String kind, String path, String reason) {
@@ -134,7 +131,7 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
     System.out.printf(
         "checked %d entries (%s) in %.1f s: %s%n",
         result.entries(),
-        ByteSize.text((double) result.bytes()),
+        ByteSize.text(result.bytes()),
         seconds(),
         result.differences() == 0
             ? "no differences"

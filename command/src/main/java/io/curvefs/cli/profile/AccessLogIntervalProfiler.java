@@ -1,5 +1,6 @@
 package io.curvefs.cli.profile;
 
+import io.curvefs.cli.profile.AccessLogAggregator.GroupingField;
 import io.curvefs.client.accesslog.AccessRecord;
 import java.time.Duration;
 import java.time.Instant;
@@ -12,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * still counts in it. Not thread-safe.
  */
 public final class AccessLogIntervalProfiler {
-  private final AccessLogAggregator.GroupingField by;
+  private final GroupingField by;
   private final @Nullable Duration length;
   private IntervalProfile part;
 
@@ -28,8 +29,7 @@ public final class AccessLogIntervalProfiler {
    *
    * @param length the interval length; null treats the whole log as one interval
    */
-  public AccessLogIntervalProfiler(
-      AccessLogAggregator.GroupingField by, @Nullable Duration length) {
+  public AccessLogIntervalProfiler(GroupingField by, @Nullable Duration length) {
     this.by = by;
     this.length = length;
     this.part = new IntervalProfile(null, new AccessLogAggregator(by));

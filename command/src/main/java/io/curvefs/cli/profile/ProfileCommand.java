@@ -1,5 +1,6 @@
 package io.curvefs.cli.profile;
 
+import io.curvefs.cli.profile.AccessLogAggregator.GroupingField;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -50,7 +51,7 @@ public final class ProfileCommand implements Callable<Integer> {
       names = "--by",
       paramLabel = "op|uid|pid|inode",
       description = "Field to group requests by. Default: op")
-  private AccessLogAggregator.GroupingField by = AccessLogAggregator.GroupingField.OP;
+  private GroupingField by = GroupingField.OP;
 
   @Option(
       names = "--interval",

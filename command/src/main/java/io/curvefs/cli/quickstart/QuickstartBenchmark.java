@@ -3,6 +3,7 @@ package io.curvefs.cli.quickstart;
 import io.curvefs.cli.bench.KernelPageCacheDropper;
 import io.curvefs.cli.bench.MountRequestCounts;
 import io.curvefs.cli.bench.MountResourceSampler;
+import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.mount.MountControlClient;
 import java.io.IOException;
@@ -64,10 +65,10 @@ final class QuickstartBenchmark {
   }
 
   private void measure(String title, BenchmarkPhase phase) throws IOException {
-    MountResourceSampler.MountUsageSample before = probe.read();
+    MountUsageSample before = probe.read();
     double seconds = phase.run();
     out.printf("  %s: %.1f s%n", title, seconds);
-    MountResourceSampler.MountUsageSample cost = probe.read().since(before);
+    MountUsageSample cost = probe.read().since(before);
     MountRequestCounts requests = cost.requests();
     table.row(
         title,

@@ -61,7 +61,6 @@ public record QuickstartSettings(int s3Port, int metaPort, Path mount) {
     return new QuickstartSettings(s3Port, metaPort, newMount);
   }
 
-  /** Returns the mount source. */
   String source() {
     return LocalClusterArguments.address(metaPort) + "/" + FILE_SYSTEM;
   }

@@ -60,7 +60,7 @@ public final class QuickstartTeardown {
     out.printf(
         "%s still holds %s of objects, metadata, caches and logs; 'curvefs quickstart'"
             + " reuses them.%nTo delete them:%n  %s stop --purge%s%n",
-        paths.data(), ByteSize.text((double) bytes()), home.curvefs(), paths.dataOption());
+        paths.data(), ByteSize.text(bytes()), home.curvefs(), paths.dataOption());
   }
 
   private void unmount(QuickstartSettings settings) throws Exception {
@@ -113,7 +113,7 @@ public final class QuickstartTeardown {
 
   /** Deletes only the files that quickstart created, the settings file last. */
   private void purge() throws IOException {
-    String size = ByteSize.text((double) bytes());
+    String size = ByteSize.text(bytes());
     for (Path part : ownedPaths()) {
       DirectoryTrees.remove(part);
     }

@@ -52,7 +52,6 @@ public final class TrainingDatasetFiles implements AutoCloseable {
     return Files.exists(mark) && Files.readString(mark).equals(dataset.label());
   }
 
-  /** Returns the paths of all files in the dataset. */
   public List<Path> files() {
     return dataset.samples().stream().map(sample -> directory.resolve(sample.name())).toList();
   }

@@ -50,7 +50,7 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
   /** Formats a path with exactly one slash before each component. */
   static String displayPath(ByteString path) {
     return FileNameCodec.names(path).stream()
-        .map(each -> FileNameCodec.of(each.toByteArray()))
+        .map(FileNameCodec::of)
         .collect(Collectors.joining("/", "/", ""));
   }
 
@@ -105,7 +105,7 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
                 use == null
                     ? "the metaservers are counting"
                     : "counted %d inodes, %s"
-                        .formatted(use.getInodes(), ByteSize.text((double) use.getBytes())));
+                        .formatted(use.getInodes(), ByteSize.text(use.getBytes())));
             InterruptibleRunner.sleepUntil(
                 System.nanoTime() + QuotaCountWaiter.POLL_INTERVAL.toNanos());
           });

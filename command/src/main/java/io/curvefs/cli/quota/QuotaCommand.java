@@ -6,7 +6,7 @@ import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.InodeId;
@@ -54,8 +54,8 @@ public final class QuotaCommand {
           Quota quota = use.getQuota();
           table.row(
               path,
-              ByteSize.text((double) use.getBytes()),
-              quota.getBytesMax() == 0 ? "-" : ByteSize.text((double) quota.getBytesMax()),
+              ByteSize.text(use.getBytes()),
+              quota.getBytesMax() == 0 ? "-" : ByteSize.text(quota.getBytesMax()),
               use.getInodes(),
               quota.getInodesMax() == 0 ? "-" : Long.toString(quota.getInodesMax()),
               isOver(use) ? "over" : "");
@@ -157,7 +157,7 @@ public final class QuotaCommand {
     public Integer call() throws IOException {
       try (MetaClient meta = open("get")) {
         InodeId directory = directory(meta, path);
-        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        QuotaUsageReport counted = fetchUsage(meta);
         QuotaUse use = requireQuota(counted.uses().get(directory), path);
         if (json) {
           JsonOutput.print(toJson(displayPath(path), use, counted.isRecounting()));
@@ -187,7 +187,7 @@ public final class QuotaCommand {
       try (MetaClient meta = open("list")) {
         directory(meta, path);
         String top = displayPath(path);
-        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        QuotaUsageReport counted = fetchUsage(meta);
         DirectoryPathResolver paths = new DirectoryPathResolver(namespace(meta));
         Map<String, QuotaUse> uses = new TreeMap<>();
         for (Map.Entry<InodeId, QuotaUse> each : counted.uses().entrySet()) {

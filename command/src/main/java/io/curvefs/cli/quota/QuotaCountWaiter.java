@@ -1,6 +1,6 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
@@ -31,7 +31,7 @@ public final class QuotaCountWaiter {
   /** Fetches the usage of all quotas. */
   @FunctionalInterface
   public interface UsagePoll {
-    QuotaClient.QuotaUsageReport fetch() throws IOException;
+    QuotaUsageReport fetch() throws IOException;
   }
 
   /** Receives the progress, and sleeps for {@link #POLL_INTERVAL}. */
@@ -46,12 +46,12 @@ public final class QuotaCountWaiter {
    * @throws IOException also if counting has stalled for a minute
    */
   public static Map<InodeId, QuotaUse> await(UsagePoll poll, PollDelay pause) throws IOException {
-    QuotaClient.QuotaUsageReport last = poll.fetch();
+    QuotaUsageReport last = poll.fetch();
     int idle = 0;
     int stalled = 0;
     while (stalled < STALLED_POLLS_MAX) {
       pause.after(last.uses());
-      QuotaClient.QuotaUsageReport now = poll.fetch();
+      QuotaUsageReport now = poll.fetch();
       boolean isEqual = now.uses().equals(last.uses());
       idle = now.isRecounting() || last.isRecounting() ? 0 : idle + 1;
       if (idle >= (isEqual ? 1 : IDLE_POLLS_MAX)) {

@@ -14,12 +14,10 @@ public final class TerminalDetector {
 
   private TerminalDetector() {}
 
-  /** Whether standard output is a terminal. */
   public static boolean isStdoutTerminal() {
     return isTerminal("1");
   }
 
-  /** Whether standard error is a terminal. */
   public static boolean isStderrTerminal() {
     return isTerminal("2");
   }

@@ -64,7 +64,7 @@ public final class TrashCommand {
 
   private static String formatTotals(TrashTotals totals) {
     return "%d files (%s) and %d directories"
-        .formatted(totals.files(), ByteSize.text((double) totals.bytes()), totals.directories());
+        .formatted(totals.files(), ByteSize.text(totals.bytes()), totals.directories());
   }
 
   @Command(
@@ -129,14 +129,14 @@ public final class TrashCommand {
             "%-19s  %-19s %11s %9d  %s%s%n",
             TimeFormat.LOCAL.format(time),
             TimeFormat.LOCAL.format(until),
-            ByteSize.text((double) totals.bytes()),
+            ByteSize.text(totals.bytes()),
             totals.files(),
             TerminalEscaper.escape(removed.text()),
             removed.isDirectory() ? "/" : "");
         return;
       }
       JsonObject entry = new JsonObject();
-      entry.put("path", FileNameCodec.of(removed.path().toByteArray()));
+      entry.put("path", FileNameCodec.of(removed.path()));
       entry.put("type", removed.inode().getType().name().toLowerCase(Locale.ROOT));
       entry.put("inode", removed.inode().getId());
       entry.put("removed", time.toString());

@@ -40,6 +40,6 @@ public record TrashEntry(ByteString path, Inode inode) {
 
   /** Returns the path as one printable line. */
   public String text() {
-    return FileNameCodec.of(path.toByteArray()).replace("\n", "\\n");
+    return FileNameCodec.of(path).replace("\n", "\\n");
   }
 }

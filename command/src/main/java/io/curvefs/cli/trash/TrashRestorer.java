@@ -39,7 +39,6 @@ public final class TrashRestorer {
     this.onFailure = onFailure;
   }
 
-  /** Returns the totals of the restored entries. */
   public TrashTotals restored() {
     return restored;
   }

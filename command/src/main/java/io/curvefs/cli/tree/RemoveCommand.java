@@ -74,7 +74,7 @@ public final class RemoveCommand implements Callable<Integer> {
 
     String text() {
       return "removed %d files (%s) and %d directories"
-          .formatted(files, ByteSize.text((double) bytes), directories);
+          .formatted(files, ByteSize.text(bytes), directories);
     }
   }
 
@@ -151,9 +151,7 @@ public final class RemoveCommand implements Callable<Integer> {
       @Override
       public void skipped(TreeProblem problem) {
         String directory = tree.substring(0, tree.lastIndexOf('/') + 1);
-        report(
-            directory + FileNameCodec.of(problem.getPath().toByteArray()),
-            TreeJobHandle.reason(problem));
+        report(directory + FileNameCodec.of(problem.getPath()), TreeJobHandle.reason(problem));
       }
 
       @Override

@@ -89,7 +89,7 @@ public final class TreeJobRunner {
 
   /** Formats a problem as "PATH: reason", safe to print on a terminal. */
   public static String describe(Path tree, TreeProblem problem) {
-    String below = FileNameCodec.of(problem.getPath().toByteArray());
+    String below = FileNameCodec.of(problem.getPath());
     return TerminalEscaper.escape(
         FileNameCodec.of(tree)
             + (below.isEmpty() ? "" : "/" + below)

@@ -4,6 +4,7 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.volume.defrag.DefragResult;
+import io.curvefs.cli.volume.defrag.DefragResult.DefragOutcome;
 import io.curvefs.cli.volume.defrag.FragmentationTotals;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
@@ -55,7 +56,7 @@ final class DefragReport {
       }
       case FAILED -> failed++;
     }
-    if (end.kind() != DefragResult.DefragOutcome.MOVED && named.size() < JSON_NAMES_MAX) {
+    if (end.kind() != DefragOutcome.MOVED && named.size() < JSON_NAMES_MAX) {
       named.add(end);
     }
   }
@@ -74,8 +75,8 @@ final class DefragReport {
         .formatted(
             filesProcessed(),
             before.fragmentedFiles(),
-            ByteSize.text((double) bytesCopied),
-            ByteSize.text((double) before.bytesToMove()),
+            ByteSize.text(bytesCopied),
+            ByteSize.text(before.bytesToMove()),
             rate());
   }
 
@@ -108,10 +109,10 @@ final class DefragReport {
         .formatted(
             totals.files(),
             totals.fragmentedFiles(),
-            ByteSize.text((double) totals.bytes()),
+            ByteSize.text(totals.bytes()),
             totals.extents(),
             totals.extentsPerGib(),
-            ByteSize.text((double) totals.bytesToMove()));
+            ByteSize.text(totals.bytesToMove()));
   }
 
   void print(boolean asJson) {
@@ -129,13 +130,13 @@ final class DefragReport {
         moved,
         skipped,
         failed,
-        ByteSize.text((double) bytesCopied),
+        ByteSize.text(bytesCopied),
         DurationFormat.formatRunTime((long) (nanos / NANOS)));
     reasons.forEach((reason, files) -> System.out.printf("skipped %d: %s%n", files, reason));
     System.out.println("before: " + text(before));
     System.out.println("after:  " + text(now));
     for (DefragResult end : named.subList(0, Math.min(NAMED_MAX, named.size()))) {
-      String what = end.kind() == DefragResult.DefragOutcome.FAILED ? "failed: " : "skipped: ";
+      String what = end.kind() == DefragOutcome.FAILED ? "failed: " : "skipped: ";
       System.err.println(what + TerminalEscaper.escape(end.path()) + ": " + end.reason());
     }
     if (skipped + failed > NAMED_MAX) {
@@ -157,8 +158,8 @@ final class DefragReport {
       values.put("bytes_copied", bytesCopied);
       values.put("seconds", nanos / NANOS);
       values.put("skipped_for", reasons);
-      values.put("skipped", names(DefragResult.DefragOutcome.SKIPPED));
-      values.put("failed", names(DefragResult.DefragOutcome.FAILED));
+      values.put("skipped", names(DefragOutcome.SKIPPED));
+      values.put("failed", names(DefragOutcome.FAILED));
     }
     return values;
   }
@@ -173,7 +174,7 @@ final class DefragReport {
         .with("bytes_to_move", totals.bytesToMove());
   }
 
-  private List<Map<String, String>> names(DefragResult.DefragOutcome kind) {
+  private List<Map<String, String>> names(DefragOutcome kind) {
     return named.stream()
         .filter(end -> end.kind() == kind)
         .map(end -> Map.of("path", end.path(), "reason", end.reason()))

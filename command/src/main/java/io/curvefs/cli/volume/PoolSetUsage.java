@@ -111,7 +111,7 @@ public record PoolSetUsage(
 
   /** Formats a block count as a human-readable size. */
   public static String text(long blocks) {
-    return ByteSize.text((double) bytes(blocks));
+    return ByteSize.text(bytes(blocks));
   }
 
   /** Returns the usage as JSON, in bytes. */

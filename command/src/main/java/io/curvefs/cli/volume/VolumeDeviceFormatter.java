@@ -74,9 +74,9 @@ final class VolumeDeviceFormatter implements AutoCloseable {
           throw new IOException(
               device.name()
                   + " has only "
-                  + ByteSize.text((double) device.size())
+                  + ByteSize.text(device.size())
                   + ": a volume needs at least "
-                  + ByteSize.text((double) BYTES_MIN)
+                  + ByteSize.text(BYTES_MIN)
                   + " for its header and one block group; enlarge it first");
         }
       }

@@ -14,6 +14,7 @@ import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.runtime.io.Checksums;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -24,8 +25,6 @@ import io.curvefs.space.format.VolumeIdentity;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,7 +38,6 @@ import org.jspecify.annotations.Nullable;
  * coordinator's record, and removed after it. Each operation can be rerun after a crash.
  */
 public final class VolumeProvisioner {
-  /** The default pool set. */
   static final String DEFAULT_POOL_SET = "default";
 
   /** Long enough for a leader election and for creating all partitions. */
@@ -109,7 +107,7 @@ public final class VolumeProvisioner {
             create(client, request.setUuid(uuid.toString()), storage);
           });
       return "created '%s' on %s (%s)"
-              .formatted(name, devices.names(), ByteSize.text((double) devices.bytes()))
+              .formatted(name, devices.names(), ByteSize.text(devices.bytes()))
           + (given.quarantineSeconds == null && quarantine > usual
               ? ("; freed space is quarantined for %d s because its devices can delay writes that"
                       + " long: map them with a shorter timeout to allow %d")
@@ -159,14 +157,8 @@ public final class VolumeProvisioner {
    */
   private static long uuidPrefix(AdminClient client, String name) throws IOException {
     String cluster = client.route("", TIMEOUT).getClusterUuid();
-    try {
-      byte[] digest =
-          MessageDigest.getInstance("SHA-256")
-              .digest((cluster + "/" + name).getBytes(StandardCharsets.UTF_8));
-      return (ByteBuffer.wrap(digest).getLong() & ~VERSION_BITS) | VERSION_8;
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("every Java has SHA-256", e);
-    }
+    byte[] digest = Checksums.sha256((cluster + "/" + name).getBytes(StandardCharsets.UTF_8));
+    return (ByteBuffer.wrap(digest).getLong() & ~VERSION_BITS) | VERSION_8;
   }
 
   private static boolean belongsToAny(List<FileSystem> known, VolumeHeader header) {
@@ -304,7 +296,7 @@ public final class VolumeProvisioner {
               wanted.size(),
               wanted.size() == 1 ? "" : "s",
               devices.names(),
-              ByteSize.text((double) devices.bytes()));
+              ByteSize.text(devices.bytes()));
     }
   }
 

@@ -59,7 +59,6 @@ public final class VolumeUsageClient {
     return fileSystem().getVolumeStorage().getVolumesList();
   }
 
-  /** Returns the usage of each pool set. */
   public List<PoolSetUsage> sums() throws IOException {
     // The order matters: space that a group acquires in between is missed rather than counted
     // twice.

@@ -112,12 +112,10 @@ public final class AccessLog implements AutoCloseable {
     }
   }
 
-  /** Returns the number of lines written. */
   public long lines() {
     return lines.sum();
   }
 
-  /** Returns the number of records dropped. */
   public long dropped() {
     return dropped.sum();
   }

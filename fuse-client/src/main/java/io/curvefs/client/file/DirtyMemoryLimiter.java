@@ -127,7 +127,6 @@ public final class DirtyMemoryLimiter {
     return lastCompletionAt + stallTimeout.toNanos();
   }
 
-  /** Returns the pool that supplies the pages. */
   public PagePool pool() {
     return pool;
   }
@@ -289,7 +288,6 @@ public final class DirtyMemoryLimiter {
     writers.remove(writer);
   }
 
-  /** Bytes of memory in use. */
   public synchronized long bytesUsed() {
     return (long) pagesUsed * PagePool.PAGE_BYTES;
   }

@@ -3,6 +3,7 @@ package io.curvefs.client.file;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BiPredicate;
@@ -31,13 +32,12 @@ public final class ReadPatternTracker {
 
   /** See {@link ReadAheadPlanner#onRead}. */
   public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
-      long offset, int length, long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
+      long offset, int length, long fileLength, ReadAheadLimits limits) {
     return streams.onRead(offset, length, fileLength, limits, System.nanoTime());
   }
 
   /** See {@link ReadAheadPlanner#onStall}. */
-  public synchronized List<FileRange> stalled(
-      long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
+  public synchronized List<FileRange> stalled(long fileLength, ReadAheadLimits limits) {
     return streams.onStall(fileLength, limits);
   }
 

@@ -1,6 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.file.WriteBackBacklogStats;
+import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -30,13 +31,13 @@ final class BacklogStatusFormat {
     return String.join("\n", lines);
   }
 
-  static Optional<MountControlClient.BacklogStatus> parse(String text) {
+  static Optional<BacklogStatus> parse(String text) {
     String[] lines = text.split("\n", -1);
     if (lines.length < LINES) {
       return Optional.empty();
     }
     return Optional.of(
-        new MountControlClient.BacklogStatus(
+        new BacklogStatus(
             Long.parseLong(lines[0]),
             Long.parseLong(lines[1]),
             lines[2],

@@ -37,7 +37,6 @@ interface DataPath extends AutoCloseable {
    */
   void drop(boolean memoryOnly) throws IOException;
 
-  /** Registers the data path's metrics. */
   void register(MeterRegistry registry);
 
   /** Closes the data path. Call {@link FileIoProvider#flushAll} first. */

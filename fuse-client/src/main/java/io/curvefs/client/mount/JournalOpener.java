@@ -1,6 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.cache.queue.AbandonableCallRunner.WorkTimeoutException;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.options.MountOptions;
@@ -76,7 +77,7 @@ final class JournalOpener {
   private Journal openWanted(Path own) throws IOException {
     try {
       return open(own);
-    } catch (AbandonableCallRunner.WorkTimeoutException e) {
+    } catch (WorkTimeoutException e) {
       throw new IOException(
           e.getMessage()
               + ": check the disk, choose another with -o writeback_dir=DIR, or mount without writeback",
@@ -91,7 +92,7 @@ final class JournalOpener {
   private @Nullable Journal openLeftover(Path own) throws IOException {
     try {
       return needsUpload(own) ? openUnlessInUse(own) : null;
-    } catch (AbandonableCallRunner.WorkTimeoutException e) {
+    } catch (WorkTimeoutException e) {
       log.warn(
           "{}. If an earlier mount with -o writeback left data there, it is not uploaded"
               + " now, and will later overwrite data written in the meantime: mount again once"
@@ -194,7 +195,7 @@ final class JournalOpener {
     try {
       return AbandonableCallRunner.await(
           "the disk of write-back journal " + directory, result, DISK_TIMEOUT);
-    } catch (AbandonableCallRunner.WorkTimeoutException e) {
+    } catch (WorkTimeoutException e) {
       // several such timeouts would exceed the time allowed between progress reports
       progress.run();
       throw e;
@@ -216,7 +217,7 @@ final class JournalOpener {
             "writeback-open", () -> JournalSegmentDirectory.open(directory));
     try {
       return await(directory, opening);
-    } catch (AbandonableCallRunner.WorkTimeoutException e) {
+    } catch (WorkTimeoutException e) {
       // otherwise it would stay locked until this process exits
       opening.thenAccept(JournalOpener::close);
       throw e;

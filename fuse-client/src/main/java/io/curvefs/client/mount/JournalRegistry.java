@@ -1,6 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileAlreadyExistsException;
@@ -59,10 +60,9 @@ final class JournalRegistry {
     } catch (FileAlreadyExistsException e) {
       return; // created by a mount that is starting concurrently
     }
-    JournalSegmentDirectory.force(links);
+    LocalFiles.force(links);
   }
 
-  /** Returns the registered journals. */
   List<Path> registered() throws IOException {
     return List.copyOf(journals(prefix).values());
   }

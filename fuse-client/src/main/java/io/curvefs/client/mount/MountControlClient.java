@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
@@ -53,12 +54,12 @@ public final class MountControlClient {
    *     visible here
    */
   public static MountControlClient containing(Path path) throws IOException {
-    Optional<MountTable.MountEntry> entry = MountTable.containing(path);
+    Optional<MountEntry> entry = MountTable.containing(path);
     if (entry.isEmpty()) {
       throw new IOException(
           path + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
     }
-    MountTable.MountEntry whole = MountTable.requireRootMount(entry.get());
+    MountEntry whole = MountTable.requireRootMount(entry.get());
     return new MountControlClient(whole.point(), whole.source());
   }
 
@@ -132,7 +133,7 @@ public final class MountControlClient {
    * @throws IOException if it is not, with a one-line message
    */
   public void requirePresent() throws IOException {
-    if (MountTable.at(root).filter(MountTable.MountEntry::isCurveFs).isEmpty()) {
+    if (MountTable.at(root).filter(MountEntry::isCurveFs).isEmpty()) {
       throw new IOException("the mount at " + root + " is gone: it was unmounted");
     }
   }

@@ -74,7 +74,6 @@ final class MountMetricsRegistrar {
     gauge("curvefs.writeback.damaged", staged.apply(usage -> usage.damaged().size()));
   }
 
-  /** Registers the object store metrics. */
   void register(ObjectStoreMetrics objects) {
     requests(objects, Verb.PUT, Snapshot::puts);
     requests(objects, Verb.GET, Snapshot::gets);
@@ -103,7 +102,6 @@ final class MountMetricsRegistrar {
         .register(registry);
   }
 
-  /** Registers the metrics of the cache tiers. */
   void register(BlockCache cache) {
     tier("memory", () -> cache.statistics().memory());
     tier("disk", () -> cache.statistics().disk());
@@ -149,7 +147,6 @@ final class MountMetricsRegistrar {
         .register(registry);
   }
 
-  /** Registers a gauge. */
   private void gauge(String name, DoubleSupplier value, String... tags) {
     Gauge.builder(name, value::getAsDouble).tags(tags).register(registry);
   }

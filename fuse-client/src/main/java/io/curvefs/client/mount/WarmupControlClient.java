@@ -5,9 +5,10 @@ import static io.curvefs.client.mount.MountControlClient.READ_ONLY;
 
 import io.curvefs.client.mount.MountControlClient.AttributeException;
 import io.curvefs.client.warmup.WarmupJobRequest;
-import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupProtocol;
+import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -64,17 +65,16 @@ public final class WarmupControlClient {
      */
     private IOException explained(AttributeException failure) {
       try {
-        WarmupProtocol.AddResponse answer = response();
+        AddResponse answer = response();
         return answer.refusal().isEmpty() ? failure : new IOException(answer.refusal(), failure);
       } catch (IOException e) {
         return failure;
       }
     }
 
-    private WarmupProtocol.AddResponse response() throws IOException {
+    private AddResponse response() throws IOException {
       return WarmupProtocol.parse(
-          get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token),
-          WarmupProtocol.AddResponse.class);
+          get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token), AddResponse.class);
     }
 
     private void flush() throws IOException {
@@ -104,7 +104,7 @@ public final class WarmupControlClient {
       flush();
       byte[] ascii = token.getBytes(StandardCharsets.US_ASCII);
       while (!sendCommand(WarmupProtocol.ADD, ascii)) {}
-      WarmupProtocol.AddResponse answer = response();
+      AddResponse answer = response();
       if (answer.job() == 0) {
         throw new IOException(answer.refusal());
       }
@@ -210,17 +210,15 @@ public final class WarmupControlClient {
   }
 
   /** Returns a page of the files that failed. */
-  public WarmupJobScheduler.ResultPage failed(int id, long offset) throws IOException {
+  public ResultPage failed(int id, long offset) throws IOException {
     return records(WarmupProtocol.FAILED, id, offset);
   }
 
-  /** Returns a page of the files that were skipped. */
-  public WarmupJobScheduler.ResultPage skipped(int id, long offset) throws IOException {
+  public ResultPage skipped(int id, long offset) throws IOException {
     return records(WarmupProtocol.SKIPPED, id, offset);
   }
 
-  private WarmupJobScheduler.ResultPage records(String what, int id, long offset)
-      throws IOException {
+  private ResultPage records(String what, int id, long offset) throws IOException {
     return WarmupProtocol.parseRecords(get(WarmupProtocol.PREFIX + what + id + "." + offset));
   }
 }

@@ -42,6 +42,10 @@ public final class ByteSize {
   }
 
   /** Formats a size, for example as {@code 312.4 MiB}. */
+  public static String text(long bytes) {
+    return text((double) bytes);
+  }
+
   public static String text(double bytes) {
     if (bytes < STEP) {
       return "%.0f B".formatted(bytes);

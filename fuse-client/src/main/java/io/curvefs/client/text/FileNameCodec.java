@@ -47,6 +47,10 @@ public final class FileNameCodec {
     return out.flip().toString();
   }
 
+  public static String of(ByteString bytes) {
+    return of(bytes.toByteArray());
+  }
+
   public static String of(Path path) {
     String text = path.toString();
     if (isAscii(text)) {

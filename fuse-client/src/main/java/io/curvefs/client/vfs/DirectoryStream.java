@@ -6,6 +6,7 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.vfs.DirectoryOffsetIndex.ListingPage;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
@@ -64,8 +65,7 @@ final class DirectoryStream {
    * Pages reloaded for backward seeks. Valid until this mount changes an entry in this directory.
    */
   @GuardedBy("this")
-  private final Map<DirectoryOffsetIndex.ListingPage, SoftReference<PageEntries>> seekPages =
-      new HashMap<>();
+  private final Map<ListingPage, SoftReference<PageEntries>> seekPages = new HashMap<>();
 
   @GuardedBy("this")
   private long changesAtSeek;
@@ -77,12 +77,12 @@ final class DirectoryStream {
   /** The fetched entries of one page. */
   private static final class PageEntries {
     /** The page that defines their offsets. */
-    final DirectoryOffsetIndex.ListingPage page;
+    final ListingPage page;
 
     /** The entries by position within the page; null for an entry that has been removed. */
     final @Nullable DirectoryEntry[] entries;
 
-    PageEntries(DirectoryOffsetIndex.ListingPage page, @Nullable DirectoryEntry[] entries) {
+    PageEntries(ListingPage page, @Nullable DirectoryEntry[] entries) {
       this.page = page;
       this.entries = entries;
     }
@@ -182,7 +182,7 @@ final class DirectoryStream {
       current = new SoftReference<>(names);
     }
     if (names == null || !names.page.contains(number)) {
-      DirectoryOffsetIndex.ListingPage page = visited.find(number);
+      ListingPage page = visited.find(number);
       if (changesAtSeek != namespace.changeCount(directory) || seekPages.size() == SEEK_PAGES_MAX) {
         changesAtSeek = namespace.changeCount(directory);
         seekPages.clear();
@@ -199,8 +199,7 @@ final class DirectoryStream {
   }
 
   /** Refetches the entries of a page. This may take several requests if entries have been added. */
-  private @Nullable DirectoryEntry[] reload(DirectoryOffsetIndex.ListingPage page)
-      throws ErrorCodeException {
+  private @Nullable DirectoryEntry[] reload(ListingPage page) throws ErrorCodeException {
     DirectoryOffsetIndex.PositionLookup places = page.positions();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();

@@ -39,7 +39,6 @@ final class ImplicitlyOpenedFiles {
   @GuardedBy("this")
   private final Map<InodeId, ImplicitHandle> open = new LinkedHashMap<>(64, 0.75f, true);
 
-  /** Whether a scan for idle files is scheduled. */
   @GuardedBy("this")
   private boolean idleScanScheduled;
 

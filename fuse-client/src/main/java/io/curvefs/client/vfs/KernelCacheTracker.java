@@ -128,7 +128,6 @@ final class KernelCacheTracker implements FileDataListener {
     versions.remove(inode);
   }
 
-  /** Whether the kernel has cached the length in these attributes. */
   boolean hasLength(Attributes attributes) {
     return orNothing(versions.get(attributes.id())).length == attributes.dataVersion();
   }

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.FileLocks.LockWaiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -63,14 +64,13 @@ final class LockWaitQueue implements AutoCloseable {
   @GuardedBy("this")
   private final Map<InodeId, List<PendingLock>> waits = new HashMap<>();
 
-  private record PendingLock(
-      InodeId inode, long handle, FileLock lock, FileLocks.LockWaiter waiter) {}
+  private record PendingLock(InodeId inode, long handle, FileLock lock, LockWaiter waiter) {}
 
   LockWaitQueue(FileLocks locks) {
     this.locks = locks;
   }
 
-  synchronized void add(InodeId inode, long handle, FileLock lock, FileLocks.LockWaiter waiter)
+  synchronized void add(InodeId inode, long handle, FileLock lock, LockWaiter waiter)
       throws ErrorCodeException {
     PendingLock wait = new PendingLock(inode, handle, lock, waiter);
     if (waits.values().stream().mapToInt(List::size).sum() >= WAITERS_MAX) {
@@ -218,7 +218,7 @@ final class LockWaitQueue implements AutoCloseable {
     inFlight.remove(wait);
   }
 
-  private synchronized FileLocks.LockWaiter end(PendingLock wait) {
+  private synchronized LockWaiter end(PendingLock wait) {
     inFlight.remove(wait);
     Objects.requireNonNull(waits.get(wait.inode)).remove(wait);
     return wait.waiter;

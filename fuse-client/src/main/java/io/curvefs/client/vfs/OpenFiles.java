@@ -299,7 +299,6 @@ final class OpenFiles {
     return data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
-  /** Returns the number of open files with dirty data. */
   int dirtyCount() {
     List<SharedFileState> open;
     synchronized (this) {

@@ -6,7 +6,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaClient.FileSystemUsage;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -121,26 +121,25 @@ final class QuotaEnforcer {
    * Returns the usage that {@code df} shows at an inode: that of the enclosing quota, or of the
    * file system, with the least remaining.
    */
-  MetaClient.FileSystemUsage effectiveUsage(InodeId inode, MetaClient.FileSystemUsage whole)
-      throws ErrorCodeException {
+  FileSystemUsage effectiveUsage(InodeId inode, FileSystemUsage whole) throws ErrorCodeException {
     List<Long> directories = namespace.attributes(inode).extras().getTreesList();
     if (directories.isEmpty()) {
       return whole;
     }
-    MetaClient.FileSystemUsage least = whole;
+    FileSystemUsage least = whole;
     for (QuotaUse use :
         namespace.meta().quotas().count(directories, QUERY_TIMEOUT).uses().values()) {
       Quota quota = use.getQuota();
       if (remaining(quota.getBytesMax(), use.getBytes())
           < remaining(least.bytesMax(), least.bytes())) {
         least =
-            new MetaClient.FileSystemUsage(
+            new FileSystemUsage(
                 use.getBytes(), least.inodes(), quota.getBytesMax(), least.inodesMax());
       }
       if (remaining(quota.getInodesMax(), use.getInodes())
           < remaining(least.inodesMax(), least.inodes())) {
         least =
-            new MetaClient.FileSystemUsage(
+            new FileSystemUsage(
                 least.bytes(), use.getInodes(), least.bytesMax(), quota.getInodesMax());
       }
     }

@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -51,13 +52,13 @@ public final class SparseFileOperations {
    */
   public void allocate(long handle, long offset, long length, boolean keepLength)
       throws IOException {
-    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    FileHandle open = toAllocate(handle, offset, length, keepLength);
     allocate(open, offset, offset + length, keepLength);
   }
 
   /** fallocate(2) with FALLOC_FL_ZERO_RANGE. */
   public void zero(long handle, long offset, long length, boolean keepLength) throws IOException {
-    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    FileHandle open = toAllocate(handle, offset, length, keepLength);
     punchHole(open.data, offset, length);
     allocate(open, offset, offset + length, keepLength);
   }
@@ -76,9 +77,8 @@ public final class SparseFileOperations {
         .ifPresent(after -> seen.changedLocally(after.id(), after.dataVersion()));
   }
 
-  private OpenFiles.FileHandle toChange(long handle, long offset, long length)
-      throws ErrorCodeException {
-    OpenFiles.FileHandle open = files.use(handle);
+  private FileHandle toChange(long handle, long offset, long length) throws ErrorCodeException {
+    FileHandle open = files.use(handle);
     options.requireWritable();
     open.throwIfDataDropped();
     if (offset < 0 || length <= 0) {
@@ -90,9 +90,9 @@ public final class SparseFileOperations {
     return open;
   }
 
-  private OpenFiles.FileHandle toAllocate(long handle, long offset, long length, boolean keepLength)
+  private FileHandle toAllocate(long handle, long offset, long length, boolean keepLength)
       throws ErrorCodeException {
-    OpenFiles.FileHandle open = toChange(handle, offset, length);
+    FileHandle open = toChange(handle, offset, length);
     if (keepLength && !open.data.isInBucket() && offset + length > lengthOf(open.data)) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
@@ -104,7 +104,7 @@ public final class SparseFileOperations {
     return file.withUncommitted(() -> namespace.attributes(file.inode())).length();
   }
 
-  private void allocate(OpenFiles.FileHandle open, long begin, long end, boolean keepLength)
+  private void allocate(FileHandle open, long begin, long end, boolean keepLength)
       throws IOException {
     if (!open.data.isInBucket()) {
       open.runExclusively(() -> fill(open, begin, end));
@@ -140,7 +140,7 @@ public final class SparseFileOperations {
    * Writes zeros into the holes of a range. If space runs out, the file's previous length is
    * restored.
    */
-  private void fill(OpenFiles.FileHandle open, long begin, long end) throws IOException {
+  private void fill(FileHandle open, long begin, long end) throws IOException {
     FileIo file = open.data;
     open.flush();
     HoleScanner holes = new HoleScanner(namespace, file.inode(), begin);

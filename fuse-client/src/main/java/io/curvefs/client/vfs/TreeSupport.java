@@ -3,8 +3,9 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
-import io.curvefs.client.meta.BatchRemover;
+import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.vfs.CloseToOpenNameResolver.EntryInvalidator;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.UsageAccounting;
@@ -34,7 +35,7 @@ public final class TreeSupport {
    */
   private final Object quotaLock = new Object();
 
-  private volatile CloseToOpenNameResolver.EntryInvalidator kernelEntries = (parent, name) -> true;
+  private volatile EntryInvalidator kernelEntries = (parent, name) -> true;
   private volatile Consumer<InodeId> kernelAttributes = inode -> {};
 
   TreeSupport(
@@ -51,8 +52,7 @@ public final class TreeSupport {
   }
 
   /** Connects the kernel's caches. */
-  public void setKernel(
-      CloseToOpenNameResolver.EntryInvalidator entries, Consumer<InodeId> attributes) {
+  public void setKernel(EntryInvalidator entries, Consumer<InodeId> attributes) {
     kernelEntries = entries;
     kernelAttributes = attributes;
   }
@@ -62,8 +62,8 @@ public final class TreeSupport {
   }
 
   /** Updates the kernel's caches as unlink(2) and rmdir(2) would have. */
-  public void removed(InodeId parent, List<BatchRemover.NamedInode> entries) {
-    for (BatchRemover.NamedInode entry : entries) {
+  public void removed(InodeId parent, List<NamedInode> entries) {
+    for (NamedInode entry : entries) {
       invalidateKernelEntry(parent, entry.name());
       paths.removed(parent, entry.name());
       if (entry.inode().getNlink() > 1 || files.find(entry.id()) != null) {

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -51,7 +52,7 @@ public final class XattrHandler {
     return name.startsWith(USER) || name.startsWith(TRUSTED);
   }
 
-  public ByteString get(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
+  public ByteString get(CallerCredentials caller, InodeId inode, ByteString name)
       throws IOException {
     if (name.equals(POOL_SET)) {
       String poolSet = namespace.attributes(inode).poolSet();
@@ -80,15 +81,14 @@ public final class XattrHandler {
    * Lists attribute names. Trusted names are listed only for root, as xattr(7) requires; the kernel
    * does not filter them.
    */
-  public List<ByteString> list(ControlXattrs.CallerCredentials caller, InodeId inode)
-      throws ErrorCodeException {
+  public List<ByteString> list(CallerCredentials caller, InodeId inode) throws ErrorCodeException {
     return Stream.concat(
             namespace.meta().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> caller.uid() == 0 || !name.startsWith(TRUSTED))
         .toList();
   }
 
-  public void set(ControlXattrs.CallerCredentials caller, SetXattr.Builder set) throws IOException {
+  public void set(CallerCredentials caller, SetXattr.Builder set) throws IOException {
     InodeId inode = new InodeId(set.getInode());
     if (set.getName().equals(POOL_SET)) {
       setPoolSet(caller, inode, set.getValue());
@@ -115,7 +115,7 @@ public final class XattrHandler {
    * Sets the poolset. The kernel has checked only write permission, which every user has in a
    * sticky directory, so ownership is checked there.
    */
-  private void setPoolSet(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
+  private void setPoolSet(CallerCredentials caller, InodeId inode, ByteString name)
       throws ErrorCodeException {
     options.requireWritable();
     Attributes directory = namespace.attributes(inode);
@@ -126,8 +126,7 @@ public final class XattrHandler {
         SetAttributes.newBuilder().setInode(inode.value()).setPoolSet(name.toStringUtf8()));
   }
 
-  public void remove(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name)
-      throws IOException {
+  public void remove(CallerCredentials caller, InodeId inode, ByteString name) throws IOException {
     options.requireWritable();
     if (AclXattrs.handles(name)) {
       aclXattrs.remove(inode, name);

@@ -66,7 +66,6 @@ final class BlockPresencePrefetcher {
     }
   }
 
-  /** Returns the presence of one of the current blocks. */
   BlockPresence presenceOf(SliceBlockId block) {
     BlockPresence answer = known.get(block);
     if (answer == null) {

@@ -8,6 +8,8 @@ import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
+import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
 import io.curvefs.id.InodeId;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -107,8 +109,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   }
 
   @Override
-  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target)
-      throws InterruptedException {
+  public FileBlockHandler begin(TargetFile target) throws InterruptedException {
     cancellation.throwIfCancelled();
     if (window == null) {
       return new FileTransfer(target, null);
@@ -174,10 +175,10 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   }
 
   /** Skips a file that the reader has already passed. */
-  private final class OvertakenFile implements BlockListFetcher.FileBlockHandler {
-    private final BlockListFetcher.TargetFile target;
+  private final class OvertakenFile implements FileBlockHandler {
+    private final TargetFile target;
 
-    OvertakenFile(BlockListFetcher.TargetFile target) {
+    OvertakenFile(TargetFile target) {
       this.target = target;
     }
 
@@ -204,8 +205,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   }
 
   /** A file whose blocks are being transferred. */
-  private final class FileTransfer implements BlockListFetcher.FileBlockHandler {
-    private final BlockListFetcher.TargetFile target;
+  private final class FileTransfer implements FileBlockHandler {
+    private final TargetFile target;
 
     /** The file's entry in the window, or null if there is no window. */
     private final OrderedPrefetchWindow.@Nullable WindowEntry ahead;
@@ -229,8 +230,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     @GuardedBy("this")
     private @Nullable String skip;
 
-    FileTransfer(
-        BlockListFetcher.TargetFile target, OrderedPrefetchWindow.@Nullable WindowEntry ahead) {
+    FileTransfer(TargetFile target, OrderedPrefetchWindow.@Nullable WindowEntry ahead) {
       this.target = target;
       this.ahead = ahead;
     }

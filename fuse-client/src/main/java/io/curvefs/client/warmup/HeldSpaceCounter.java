@@ -5,6 +5,8 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
+import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 
 /**
  * Sums the held or pinned data of files in the disk cache, counting each file once. Not
@@ -29,17 +31,17 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
   }
 
   @Override
-  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target) {
+  public FileBlockHandler begin(TargetFile target) {
     return new HeldFileTally(target, counted.add(target.inode()));
   }
 
-  private final class HeldFileTally implements BlockListFetcher.FileBlockHandler {
-    private final BlockListFetcher.TargetFile target;
+  private final class HeldFileTally implements FileBlockHandler {
+    private final TargetFile target;
     private final boolean isNew;
     private long bytes;
     private boolean whole;
 
-    HeldFileTally(BlockListFetcher.TargetFile target, boolean isNew) {
+    HeldFileTally(TargetFile target, boolean isNew) {
       this.target = target;
       this.isNew = isNew;
     }

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.warmup.WarmupEntryFile.EntryPage;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -280,7 +281,7 @@ final class OrderedPrefetchWindow {
     long at = 0;
     try {
       do {
-        WarmupEntryFile.EntryPage page = WarmupEntryFile.page(manifest, at, PAGE_BYTES);
+        EntryPage page = WarmupEntryFile.page(manifest, at, PAGE_BYTES);
         for (WarmupEntry entry : page.entries()) {
           if (entry.kind() == WarmupEntry.Kind.FILE) {
             if (sought.contains(new InodeId(entry.inode()))) {
@@ -321,17 +322,17 @@ final class OrderedPrefetchWindow {
       }
       from = manifestOffset;
     }
-    WarmupEntryFile.EntryPage page;
+    EntryPage page;
     try {
       page = WarmupEntryFile.page(manifest, from, PAGE_BYTES);
     } catch (IOException e) {
       // an overtaking reader is still recognized within the window
-      page = new WarmupEntryFile.EntryPage(List.of(), 0);
+      page = new EntryPage(List.of(), 0);
     }
     indexPage(from, page);
   }
 
-  private synchronized void indexPage(long from, WarmupEntryFile.EntryPage page) {
+  private synchronized void indexPage(long from, EntryPage page) {
     if (manifestOffset != from) {
       return; // another thread was faster
     }

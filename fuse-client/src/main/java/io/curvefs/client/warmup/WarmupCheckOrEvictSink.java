@@ -4,6 +4,8 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
+import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 import java.io.IOException;
 import java.util.EnumMap;
 import java.util.EnumSet;
@@ -60,14 +62,13 @@ final class WarmupCheckOrEvictSink implements BlockListFetcher.FileSink {
   }
 
   @Override
-  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target)
-      throws InterruptedException {
+  public FileBlockHandler begin(TargetFile target) throws InterruptedException {
     cancellation.throwIfCancelled();
     return new FileInspection(target);
   }
 
-  private final class FileInspection implements BlockListFetcher.FileBlockHandler {
-    private final BlockListFetcher.TargetFile target;
+  private final class FileInspection implements FileBlockHandler {
+    private final TargetFile target;
     private final Map<PersistentCacheTier, Long> bytes = new EnumMap<>(PersistentCacheTier.class);
     private final Set<PersistentCacheTier> incomplete = EnumSet.noneOf(PersistentCacheTier.class);
     private long all;
@@ -76,7 +77,7 @@ final class WarmupCheckOrEvictSink implements BlockListFetcher.FileSink {
     private final Map<PersistentCacheTier, String> failures =
         new EnumMap<>(PersistentCacheTier.class);
 
-    FileInspection(BlockListFetcher.TargetFile target) {
+    FileInspection(TargetFile target) {
       this.target = target;
     }
 

@@ -98,7 +98,6 @@ final class WarmupJob {
     return origin;
   }
 
-  /** Requests cancellation of the job. */
   void cancel() {
     cancelled = true;
     cancellation.cancel();

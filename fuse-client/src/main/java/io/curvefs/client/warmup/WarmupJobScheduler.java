@@ -231,7 +231,6 @@ public final class WarmupJobScheduler implements AutoCloseable {
     }
   }
 
-  /** Discards an incomplete upload. */
   synchronized void discardUpload(String token) throws IOException {
     uploads.remove(token);
     Files.deleteIfExists(store.upload(token));
@@ -337,7 +336,6 @@ public final class WarmupJobScheduler implements AutoCloseable {
     ended.put(job.id(), saved);
   }
 
-  /** Returns the finished job to evict next. */
   @GuardedBy("this")
   private int nextToEvict() {
     List<Integer> checks =

@@ -1,11 +1,12 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.runtime.io.Checksums;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.channels.FileLock;
-import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -13,12 +14,10 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.zip.CRC32C;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import tools.jackson.core.JacksonException;
@@ -81,45 +80,27 @@ final class WarmupJobStore implements AutoCloseable {
    * @throws IOException with a message for the user, if another process holds the store
    */
   static WarmupJobStore open(Path directory) throws IOException {
-    return open(directory, WarmupJobStore::force);
+    return open(directory, LocalFiles::force);
   }
 
   static WarmupJobStore open(Path directory, FileSyncer forcer) throws IOException {
-    Files.createDirectories(
-        directory,
-        PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    Files.createDirectories(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
     FileChannel lockFile =
         FileChannel.open(
             directory.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-    FileLock lock = null;
     try {
-      lock = lockFile.tryLock();
-    } catch (OverlappingFileLockException e) {
-      // Held by another mount in this process; handled like another process.
-    } finally {
-      if (lock == null) {
-        lockFile.close();
+      if (!LocalFiles.tryLock(lockFile)) {
+        throw new IOException(
+            "an earlier process of this mount point is still running and holds its warmup jobs ("
+                + directory
+                + "): try again when it has exited");
       }
-    }
-    if (lock == null) {
-      throw new IOException(
-          "an earlier process of this mount point is still running and holds its warmup jobs ("
-              + directory
-              + "): try again when it has exited");
-    }
-    WarmupJobStore store = new WarmupJobStore(directory, lockFile, forcer);
-    try {
+      WarmupJobStore store = new WarmupJobStore(directory, lockFile, forcer);
       store.deleteLeftovers();
       return store;
     } catch (IOException | RuntimeException | Error e) {
       lockFile.close();
       throw e;
-    }
-  }
-
-  private static void force(Path path) throws IOException {
-    try (FileChannel channel = FileChannel.open(path)) {
-      channel.force(true);
     }
   }
 
@@ -178,9 +159,7 @@ final class WarmupJobStore implements AutoCloseable {
   }
 
   private static String checksum(byte[] json) {
-    CRC32C crc = new CRC32C();
-    crc.update(json);
-    return "%08x".formatted(crc.getValue());
+    return "%08x".formatted(Checksums.crc32c(ByteBuffer.wrap(json)));
   }
 
   /** Returns all readable jobs in id order, and deletes corrupt ones. */

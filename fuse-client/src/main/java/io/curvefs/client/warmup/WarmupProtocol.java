@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
@@ -154,7 +155,7 @@ public final class WarmupProtocol {
   /**
    * Encodes a page of paths and reasons in a binary format, because paths may contain any bytes.
    */
-  static ByteString records(WarmupJobScheduler.ResultPage records) throws IOException {
+  static ByteString records(ResultPage records) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     DataOutputStream out = new DataOutputStream(bytes);
     out.writeLong(records.next());
@@ -168,7 +169,7 @@ public final class WarmupProtocol {
     return ByteString.copyFrom(bytes.toByteArray());
   }
 
-  public static WarmupJobScheduler.ResultPage parseRecords(byte[] bytes) throws IOException {
+  public static ResultPage parseRecords(byte[] bytes) throws IOException {
     List<ByteString> paths = new ArrayList<>();
     List<String> reasons = new ArrayList<>();
     try (DataInputStream in = new DataInputStream(new java.io.ByteArrayInputStream(bytes))) {
@@ -177,7 +178,7 @@ public final class WarmupProtocol {
         paths.add(ByteString.copyFrom(in.readNBytes(in.readInt())));
         reasons.add(new String(in.readNBytes(in.readInt()), StandardCharsets.UTF_8));
       }
-      return new WarmupJobScheduler.ResultPage(paths, reasons, next);
+      return new ResultPage(paths, reasons, next);
     }
   }
 }

@@ -5,6 +5,8 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
+import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
 import io.curvefs.id.InodeId;
 import java.util.List;
@@ -50,18 +52,17 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
   }
 
   @Override
-  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target)
-      throws InterruptedException {
+  public FileBlockHandler begin(TargetFile target) throws InterruptedException {
     stop.throwIfCancelled();
     return new FileVerification(target);
   }
 
-  private final class FileVerification implements BlockListFetcher.FileBlockHandler {
-    private final BlockListFetcher.TargetFile target;
+  private final class FileVerification implements FileBlockHandler {
+    private final TargetFile target;
     private long bytes;
     private String problem = "";
 
-    FileVerification(BlockListFetcher.TargetFile target) {
+    FileVerification(TargetFile target) {
       this.target = target;
     }
 

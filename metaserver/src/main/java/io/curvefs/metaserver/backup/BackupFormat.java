@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.backup;
 
+import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.util.zip.CRC32C;
 
 /**
  * The backup file format, fixed by a golden test: {@code CURVEFSB}, the version, then frames that
@@ -41,8 +41,6 @@ final class BackupFormat {
   }
 
   static int checksum(byte[] record) {
-    CRC32C crc = new CRC32C();
-    crc.update(record, 0, record.length);
-    return (int) crc.getValue();
+    return Checksums.crc32c(ByteBuffer.wrap(record));
   }
 }

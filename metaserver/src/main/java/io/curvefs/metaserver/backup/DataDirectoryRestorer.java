@@ -3,10 +3,8 @@ package io.curvefs.metaserver.backup;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.WriteSet;
@@ -15,6 +13,7 @@ import io.curvefs.proto.BackupRows;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.io.Reader;
@@ -22,7 +21,6 @@ import java.io.Writer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -74,8 +72,7 @@ public final class DataDirectoryRestorer {
   public static void write(BackupReader backup, Path root, LongConsumer progress)
       throws IOException {
     requireEmpty(root);
-    Files.createDirectories(
-        root, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    Files.createDirectories(root, LocalFiles.OWNER_ONLY_DIRECTORY);
     Path partial = root.resolve(PARTIAL);
     boolean done = false;
     try {
@@ -89,18 +86,18 @@ public final class DataDirectoryRestorer {
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
         properties.store(writer, "What a metaserver begins from at its next start");
       }
-      MetaserverLocalFiles.force(partial.resolve(PROPERTIES));
-      MetaserverLocalFiles.publish(partial, root.resolve(RESTORED));
+      LocalFiles.force(partial.resolve(PROPERTIES));
+      LocalFiles.publish(partial, root.resolve(RESTORED));
       done = true;
     } finally {
       if (!done) {
-        MetaserverLocalFiles.deleteTree(partial);
+        LocalFiles.deleteTree(partial);
       }
     }
   }
 
   private static void requireEmpty(Path root) throws IOException {
-    if (MetaserverLocalFiles.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
+    if (LocalFiles.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
       throw new IOException(
           root
               + " is not empty: restore into a new directory, and keep the old one until the"
@@ -152,7 +149,7 @@ public final class DataDirectoryRestorer {
   public static @Nullable String adopt(
       Path root, Function<RaftGroupId, Path> groups, SortedMap<Integer, HostPort> servers)
       throws IOException {
-    MetaserverLocalFiles.deleteTree(root.resolve(ADOPTED));
+    LocalFiles.deleteTree(root.resolve(ADOPTED));
     if (Files.exists(root.resolve(PARTIAL))) {
       throw new IOException(
           "'curvefs restore' into "
@@ -174,8 +171,7 @@ public final class DataDirectoryRestorer {
     long term = Long.parseLong(properties.getProperty(TERM));
     List<HostPort> members = List.copyOf(servers.values());
     try (SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES)) {
-      for (Path rows :
-          MetaserverLocalFiles.list(restored).stream().filter(Files::isDirectory).toList()) {
+      for (Path rows : LocalFiles.list(restored).stream().filter(Files::isDirectory).toList()) {
         RaftGroupId group = new RaftGroupId(Integer.parseInt(rows.getFileName().toString()));
         try (ReplicaRowStore store = ReplicaRowStore.open(rows, resources, damage -> {})) {
           setMembers(store, servers);
@@ -200,8 +196,8 @@ public final class DataDirectoryRestorer {
     Path restored = root.resolve(RESTORED);
     if (Files.exists(restored)) {
       Files.move(restored, root.resolve(ADOPTED), StandardCopyOption.ATOMIC_MOVE);
-      MetaserverLocalFiles.force(root);
-      MetaserverLocalFiles.deleteTree(root.resolve(ADOPTED));
+      LocalFiles.force(root);
+      LocalFiles.deleteTree(root.resolve(ADOPTED));
     }
   }
 
@@ -219,7 +215,7 @@ public final class DataDirectoryRestorer {
   private static void setMembers(ReplicaRowStore store, SortedMap<Integer, HostPort> servers) {
     WriteSet changes = new WriteSet(store);
     for (Row row : store.scan(RowKeys.groups(), null, GROUPS_MAX)) {
-      GroupInfo group = RowView.parse(row.value(), GroupInfo.parser());
+      GroupInfo group = row.parse(GroupInfo.parser());
       changes.put(row.key(), group.toBuilder().clearServers().addAllServers(servers.keySet()));
       servers.forEach(
           (id, raft) ->

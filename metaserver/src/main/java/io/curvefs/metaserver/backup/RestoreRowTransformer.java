@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.backup;
 
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +25,7 @@ final class RestoreRowTransformer {
   static @Nullable Row transform(Row row) {
     byte table = row.key()[0];
     if (table == CLUSTER) {
-      Cluster cluster = RowView.parse(row.value(), Cluster.parser());
+      Cluster cluster = row.parse(Cluster.parser());
       return new Row(
           row.key(),
           cluster.toBuilder()

@@ -4,6 +4,7 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceStep;
@@ -54,10 +55,10 @@ final class BalanceReportBuilder {
     }
     for (ClusterPlacementState.ServerView server : reign.reports().servers(tables)) {
       ServerId id = server.id();
-      List<ClusterPlacementState.GroupView> has =
+      List<GroupView> has =
           picture.groups().stream().filter(group -> group.members().contains(id)).toList();
-      List<ClusterPlacementState.GroupView> leads = ledBy(picture, id);
-      List<ClusterPlacementState.GroupView> willLead = ledBy(then, id);
+      List<GroupView> leads = ledBy(picture, id);
+      List<GroupView> willLead = ledBy(then, id);
       reply.addServers(
           ServerBalance.newBuilder()
               .setServer(id.value())
@@ -74,8 +75,7 @@ final class BalanceReportBuilder {
               .setLeaving(server.leaving()));
     }
     // Report the actual placement, without the planner's adjustments.
-    for (ClusterPlacementState.GroupView group :
-        reign.reports().picture(tables, List.of()).groups()) {
+    for (GroupView group : reign.reports().picture(tables, List.of()).groups()) {
       reply.addGroups(
           GroupBalance.newBuilder()
               .setGroup(group.id().value())
@@ -87,12 +87,11 @@ final class BalanceReportBuilder {
     return CoordinateReply.newBuilder().setBalance(reply).build();
   }
 
-  private static List<ClusterPlacementState.GroupView> ledBy(
-      ClusterPlacementState picture, ServerId server) {
+  private static List<GroupView> ledBy(ClusterPlacementState picture, ServerId server) {
     return picture.groups().stream().filter(group -> server.equals(group.leader())).toList();
   }
 
-  private static double operations(List<ClusterPlacementState.GroupView> groups) {
+  private static double operations(List<GroupView> groups) {
     return groups.stream().mapToDouble(group -> group.load().operationsPerSecond()).sum();
   }
 

@@ -7,8 +7,10 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
@@ -70,13 +72,13 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
 
   @Override
   void work() {
-    Coordinator.LeaderTerm reign = coordinator.leaderTerm();
+    LeaderTerm reign = coordinator.leaderTerm();
     if (reign != null) {
       JobStepRunner.attempt("balancing", () -> runRound(reign));
     }
   }
 
-  private void runRound(Coordinator.LeaderTerm reign) throws IOException {
+  private void runRound(LeaderTerm reign) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     if (!tables.isFormed() || !hasAllReports(reign, tables)) {
       return;
@@ -111,7 +113,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
    * Marks lost servers of an older version as upgraded, so that they do not block features that all
    * servers must support. A lost server must be restarted with the other servers' version.
    */
-  private void markLostServersUpgraded(Coordinator.LeaderTerm reign, CoordinatorTables tables)
+  private void markLostServersUpgraded(LeaderTerm reign, CoordinatorTables tables)
       throws IOException {
     Duration lostAfter = BalanceLimitsHandler.policy(tables).lostAfter();
     Set<Integer> lost =
@@ -143,7 +145,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   /** Whether the cluster state is complete, which takes a moment after a leader change. */
-  static boolean hasAllReports(Coordinator.LeaderTerm reign, CoordinatorTables tables) {
+  static boolean hasAllReports(LeaderTerm reign, CoordinatorTables tables) {
     return reign.reports().haveAllReported(tables.servers())
         || reign.reports().collectionTime().compareTo(REPORT_WAIT) >= 0;
   }
@@ -152,8 +154,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
    * Returns the cluster state, including all steps in flight and the groups that must not be
    * changed now.
    */
-  static ClusterPlacementState clusterState(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables) {
+  static ClusterPlacementState clusterState(LeaderTerm reign, CoordinatorTables tables) {
     BalanceStepTracker progress = reign.balance();
     progress.retireReportedSteps(reign.reports().picture(tables, List.of()));
     Map<RaftGroupId, RebalanceStep> inFlight = new LinkedHashMap<>();
@@ -182,13 +183,13 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
             .collect(Collectors.toSet());
     return picture.groups().stream()
         .filter(group -> !staying.containsAll(group.members()))
-        .map(ClusterPlacementState.GroupView::id)
+        .map(GroupView::id)
         .collect(Collectors.toSet());
   }
 
   @CanIgnoreReturnValue
   private CompletableFuture<?> begin(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
+      LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
     log.info("group {}: {}", step.group(), step);
     CompletableFuture<?> outcome = execute(reign, tables, step);
     reign.balance().begin(step, clock.now(), outcome);
@@ -196,7 +197,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   private CompletableFuture<?> execute(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
+      LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
     if (step instanceof MoveLeader move) {
       SteerRequest request =
           SteerRequest.newBuilder()
@@ -219,13 +220,13 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   /** Handles a request from 'curvefs balance'. */
-  CompletableFuture<CoordinateReply> handle(Coordinator.LeaderTerm reign, BalanceRequest request) {
+  CompletableFuture<CoordinateReply> handle(LeaderTerm reign, BalanceRequest request) {
     // Run on the job thread, because planning is slow.
     return coordinator.read().thenComposeAsync(tables -> handle(reign, tables, request), thread);
   }
 
   private CompletableFuture<CoordinateReply> handle(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
+      LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
     if (!hasAllReports(reign, tables)) {
       return busy("the coordinator's leader has just changed: try again");
     }
@@ -251,7 +252,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   private CompletableFuture<CoordinateReply> pause(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, boolean paused) {
+      LeaderTerm reign, CoordinatorTables tables, boolean paused) {
     Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
     if (!old.isEmpty()) {
       return wrongState(
@@ -264,10 +265,10 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   private CompletableFuture<CoordinateReply> lead(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, RaftGroupId id, ServerId to) {
+      LeaderTerm reign, CoordinatorTables tables, RaftGroupId id, ServerId to) {
     ClusterPlacementState picture = reign.reports().picture(tables, List.of());
     reign.balance().retireReportedSteps(picture);
-    ClusterPlacementState.GroupView group =
+    GroupView group =
         picture.groups().stream().filter(one -> one.id().equals(id)).findFirst().orElse(null);
     if (group == null) {
       return wrongState("there is no group " + id + ": 'curvefs balance status' shows them");

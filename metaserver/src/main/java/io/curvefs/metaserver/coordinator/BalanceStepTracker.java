@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
@@ -164,7 +165,7 @@ final class BalanceStepTracker {
   /** Stops tracking finished steps that the cluster state reflects. */
   synchronized void retireReportedSteps(ClusterPlacementState picture) {
     long now = nanoTime.getAsLong();
-    for (ClusterPlacementState.GroupView group : picture.groups()) {
+    for (GroupView group : picture.groups()) {
       StartedStep step = started.get(group.id());
       if (step != null
           && step.endedAt != null
@@ -175,7 +176,7 @@ final class BalanceStepTracker {
     failures.values().removeIf(failure -> now - failure.at() > FAILURE_BACKOFF.toNanos());
   }
 
-  private static boolean isReflected(RebalanceStep step, ClusterPlacementState.GroupView group) {
+  private static boolean isReflected(RebalanceStep step, GroupView group) {
     return !(step instanceof MoveLeader move) || move.to().equals(group.leader());
   }
 
@@ -206,7 +207,6 @@ final class BalanceStepTracker {
     return started.values().stream().map(step -> step.step).toList();
   }
 
-  /** Returns the running steps, for display. */
   synchronized List<BalanceStep> describeRunning() {
     return started.values().stream()
         .filter(step -> step.endedAt == null)

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.BindCacheCluster;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -49,8 +50,8 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
     return reply.build();
   }
 
-  CompletableFuture<CoordinateReply> put(
-      Coordinator.LeaderTerm reign, PutCacheClusterRequest request) throws ErrorCodeException {
+  CompletableFuture<CoordinateReply> put(LeaderTerm reign, PutCacheClusterRequest request)
+      throws ErrorCodeException {
     String name = request.getName();
     PutCacheCluster.Builder put =
         PutCacheCluster.newBuilder().setCluster(checked(request)).setReplace(request.getReplace());
@@ -122,8 +123,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
     return new ErrorCodeException(ErrorCode.BAD_REQUEST, detail);
   }
 
-  CompletableFuture<CoordinateReply> remove(
-      Coordinator.LeaderTerm reign, RemoveCacheClusterRequest request) {
+  CompletableFuture<CoordinateReply> remove(LeaderTerm reign, RemoveCacheClusterRequest request) {
     String name = request.getName();
     return coordinator.change(
         reign,
@@ -148,8 +148,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
             + "' was changed concurrently: check it with 'curvefs cachecluster list'");
   }
 
-  CompletableFuture<CoordinateReply> bind(
-      Coordinator.LeaderTerm reign, BindCacheClusterRequest request) {
+  CompletableFuture<CoordinateReply> bind(LeaderTerm reign, BindCacheClusterRequest request) {
     String name = request.getFileSystem();
     BindCacheCluster.Builder bind = BindCacheCluster.newBuilder().setCluster(request.getCluster());
     return coordinator.read(

@@ -6,6 +6,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.balance.GroupPlacement;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.AddPartitions;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FileSystem;
@@ -30,7 +31,7 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
   /** Creates some of the missing groups. */
-  void formGroups(Coordinator.LeaderTerm leaderTerm) throws IOException {
+  void formGroups(LeaderTerm leaderTerm) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     if (!mayGrow(leaderTerm, tables)) {
       return;
@@ -51,7 +52,7 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     }
   }
 
-  private static boolean mayGrow(Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables) {
+  private static boolean mayGrow(LeaderTerm leaderTerm, CoordinatorTables tables) {
     boolean hasAllReports =
         leaderTerm.reports().haveAllReported(tables.servers())
             || leaderTerm
@@ -70,14 +71,13 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
    * Adds partitions of a file system to groups that have none, or opens added partitions for new
    * directories.
    */
-  void spread(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
+  void spread(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     if (!addPartitions(leaderTerm, fileSystem) && fileSystem.getOpenPartitions() != 0) {
       openPartitions(leaderTerm, fileSystem);
     }
   }
 
-  private boolean addPartitions(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
-      throws IOException {
+  private boolean addPartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     Set<Integer> has = Set.copyOf(fileSystem.getPartitionGroupsList());
     List<Integer> missing =
@@ -121,8 +121,7 @@ record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
    * nothing in a partition that it does not know, and requests to a metaserver that does not know
    * it would block.
    */
-  private void openPartitions(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
-      throws IOException {
+  private void openPartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     List<SessionId> sessions =
         coordinator.tables().sessionsOf(fileSystem.getId()).stream()
             .map(session -> new SessionId(session.getId()))

@@ -59,7 +59,6 @@ public final class Coordinator {
     this.clock = clock;
   }
 
-  /** Attaches the local replica of the coordinator group. */
   public void attachReplica(RaftGroupReplica<CoordinatorOutcome> group) {
     raft = group;
     group.listen(

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.BeginDeleteFileSystem;
@@ -100,14 +101,14 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
 
   @Override
   void work() {
-    Coordinator.LeaderTerm leaderTerm = coordinator.leaderTerm();
+    LeaderTerm leaderTerm = coordinator.leaderTerm();
     if (leaderTerm == null) {
       return;
     }
     JobStepRunner.attempt("file systems", () -> resumeAll(leaderTerm));
   }
 
-  private void resumeAll(Coordinator.LeaderTerm leaderTerm) throws IOException {
+  private void resumeAll(LeaderTerm leaderTerm) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     if (!tables.isFormed()) {
       form(leaderTerm);
@@ -129,7 +130,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
   }
 
-  private void form(Coordinator.LeaderTerm leaderTerm) throws IOException {
+  private void form(LeaderTerm leaderTerm) throws IOException {
     String uuid = UUID.randomUUID().toString();
     steps.propose(
         leaderTerm,
@@ -138,7 +139,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     log.info("formed cluster {} with {} data groups", uuid, firstGroups.size());
   }
 
-  private void resume(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
+  private void resume(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     switch (fileSystem.getState()) {
       case CREATING -> makePartitions(leaderTerm, fileSystem);
       case DELETING -> continueDeletion(leaderTerm, fileSystem);
@@ -149,8 +150,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
   }
 
-  private void makePartitions(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
-      throws IOException {
+  private void makePartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     for (int i = 0; i < fileSystem.getPartitionGroupsCount(); i++) {
       steps.createPartition(fileSystem.getPartitionGroups(i), fileSystem.getId(), i, STEP_TIMEOUT);
     }
@@ -161,8 +161,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     log.info("file system '{}' created", fileSystem.getName());
   }
 
-  private void continueDeletion(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
-      throws IOException {
+  private void continueDeletion(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     if (!deleteObjectBatch(fileSystem)) {
       wake();
       return;
@@ -212,12 +211,11 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   /** Creates a file system. Completes when it can be mounted. */
-  CompletableFuture<CoordinateReply> create(
-      Coordinator.LeaderTerm leaderTerm, CreateFsRequest request) {
+  CompletableFuture<CoordinateReply> create(LeaderTerm leaderTerm, CreateFsRequest request) {
     return runDeduplicated(request.getUuid(), () -> make(leaderTerm, request));
   }
 
-  private void make(Coordinator.LeaderTerm leaderTerm, CreateFsRequest request) throws IOException {
+  private void make(LeaderTerm leaderTerm, CreateFsRequest request) throws IOException {
     if (!NAME.matcher(request.getName()).matches()) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST,
@@ -288,8 +286,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   /** Changes a file system's bucket credentials after verifying that they work. */
-  CompletableFuture<CoordinateReply> setKeys(
-      Coordinator.LeaderTerm leaderTerm, SetBucketKeysRequest request) {
+  CompletableFuture<CoordinateReply> setKeys(LeaderTerm leaderTerm, SetBucketKeysRequest request) {
     ObjectStoreUpdate next =
         fileSystem -> {
           FileSystem.Builder changed = fileSystem.toBuilder();
@@ -308,8 +305,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
    * bucket name is the text of a {@link UnownedBucketMarker}, the file system releases its objects.
    * If the file system is identified by the address of one, it takes ownership of them again.
    */
-  CompletableFuture<CoordinateReply> setBucket(
-      Coordinator.LeaderTerm leaderTerm, SetBucketRequest request) {
+  CompletableFuture<CoordinateReply> setBucket(LeaderTerm leaderTerm, SetBucketRequest request) {
     UnownedBucketMarker parked = UnownedBucketMarker.parse(request.getBucket());
     if (parked != null) {
       return runDeduplicated(request, () -> release(leaderTerm, request.getFileSystem(), parked));
@@ -326,7 +322,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
-  private void release(Coordinator.LeaderTerm leaderTerm, String name, UnownedBucketMarker parked)
+  private void release(LeaderTerm leaderTerm, String name, UnownedBucketMarker parked)
       throws IOException {
     CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = tables.requireFileSystem(name);
@@ -399,8 +395,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
   }
 
-  private void setObjectStore(
-      Coordinator.LeaderTerm leaderTerm, String address, ObjectStoreUpdate next)
+  private void setObjectStore(LeaderTerm leaderTerm, String address, ObjectStoreUpdate next)
       throws IOException {
     CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = addressed(tables, address);
@@ -419,8 +414,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     propose(leaderTerm, fileSystem, checked(next, fileSystem));
   }
 
-  private void propose(
-      Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)
+  private void propose(LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)
       throws IOException {
     CoordinatorOutcome outcome =
         steps.propose(
@@ -477,12 +471,11 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
    *
    * @param name a name, or a {@link UnownedBucketMarker#address}
    */
-  CompletableFuture<CoordinateReply> delete(Coordinator.LeaderTerm leaderTerm, String name) {
+  CompletableFuture<CoordinateReply> delete(LeaderTerm leaderTerm, String name) {
     return onThread(() -> beginDelete(leaderTerm, name));
   }
 
-  private CoordinateReply beginDelete(Coordinator.LeaderTerm leaderTerm, String address)
-      throws IOException {
+  private CoordinateReply beginDelete(LeaderTerm leaderTerm, String address) throws IOException {
     CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = addressed(tables, address);
     String name = fileSystem.getName();

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.Client;
@@ -84,7 +85,7 @@ public final class CoordinatorService {
 
   /** Handles a request. Fails unless this server leads the coordinator group. */
   public CompletableFuture<CoordinateReply> handle(CoordinateRequest request) {
-    Coordinator.LeaderTerm leaderTerm = coordinator.leaderTerm();
+    LeaderTerm leaderTerm = coordinator.leaderTerm();
     try {
       return leaderTerm == null
           ? CompletableFuture.failedFuture(new NotLeaderException(null))
@@ -95,7 +96,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> handle(
-      Coordinator.LeaderTerm leaderTerm, CoordinateRequest request) throws ErrorCodeException {
+      LeaderTerm leaderTerm, CoordinateRequest request) throws ErrorCodeException {
     CoordinatorAccessPolicy.require(request, coordinator.tables());
     Asker caller = request.getAsker();
     return switch (request.getKindCase()) {
@@ -169,7 +170,7 @@ public final class CoordinatorService {
   }
 
   private static CoordinateReply clients(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
+      LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = lease(tables);
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
@@ -210,7 +211,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> setTrash(
-      Coordinator.LeaderTerm leaderTerm, SetTrashRequest request) throws ErrorCodeException {
+      LeaderTerm leaderTerm, SetTrashRequest request) throws ErrorCodeException {
     validateTrashSeconds(request.getSeconds());
     String name = request.getFileSystem();
     SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
@@ -240,10 +241,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> open(
-      Coordinator.LeaderTerm leaderTerm,
-      CoordinatorTables tables,
-      OpenSessionRequest request,
-      Asker caller)
+      LeaderTerm leaderTerm, CoordinatorTables tables, OpenSessionRequest request, Asker caller)
       throws ErrorCodeException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
@@ -291,10 +289,7 @@ public final class CoordinatorService {
   }
 
   private CoordinateReply renew(
-      Coordinator.LeaderTerm leaderTerm,
-      CoordinatorTables tables,
-      HeartbeatRequest heartbeat,
-      Asker caller)
+      LeaderTerm leaderTerm, CoordinatorTables tables, HeartbeatRequest heartbeat, Asker caller)
       throws ErrorCodeException, NotLeaderException {
     boolean live = tables.isLive(heartbeat.getSession());
     // another leader may have opened the session
@@ -317,7 +312,7 @@ public final class CoordinatorService {
     return lease(tables).setClosing(tokens.needsToken(caller)).build();
   }
 
-  private CompletableFuture<CoordinateReply> close(Coordinator.LeaderTerm leaderTerm, int session) {
+  private CompletableFuture<CoordinateReply> close(LeaderTerm leaderTerm, int session) {
     return coordinator
         .propose(
             leaderTerm,
@@ -332,7 +327,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> handleServerHeartbeat(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
+      LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
       throws ErrorCodeException {
     String theirs = heartbeat.getClusterUuid();
     String ours = tables.cluster().getUuid();
@@ -355,7 +350,7 @@ public final class CoordinatorService {
   }
 
   private static CoordinateReply heartbeatResponse(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables) {
+      LeaderTerm leaderTerm, CoordinatorTables tables) {
     List<Session> live = tables.sessions();
     return CoordinateReply.newBuilder()
         .setRouting(tables.routing())

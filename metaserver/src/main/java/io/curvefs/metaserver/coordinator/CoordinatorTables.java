@@ -241,8 +241,6 @@ final class CoordinatorTables {
   }
 
   private <T extends MessageLite> List<T> all(byte[] prefix, Parser<T> parser) {
-    return view.scan(prefix, null, ROWS_MAX).stream()
-        .map(row -> RowView.parse(row.value(), parser))
-        .toList();
+    return view.scan(prefix, null, ROWS_MAX).stream().map(row -> row.parse(parser)).toList();
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.BeginMove;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinateReply;
@@ -92,8 +93,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
   }
 
   /** Begins a move, or returns the status of an existing one. */
-  CompletableFuture<CoordinateReply> handle(
-      Coordinator.LeaderTerm reign, MoveReplicaRequest request) {
+  CompletableFuture<CoordinateReply> handle(LeaderTerm reign, MoveReplicaRequest request) {
     CompletableFuture<ReplicaMove> move =
         request.getEpoch() == 0
             ? begin(reign, request.getGroup(), request.getFrom(), request.getTo(), "asked for")
@@ -129,7 +129,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
    *     fails with WRONG_STATE if the move cannot begin
    */
   CompletableFuture<ReplicaMove> begin(
-      Coordinator.LeaderTerm reign, int group, int from, int to, String reason) {
+      LeaderTerm reign, int group, int from, int to, String reason) {
     BeginMove.Builder begin =
         BeginMove.newBuilder().setGroup(group).setRemove(from).setAdd(to).setReason(reason);
     return coordinator.read(
@@ -208,7 +208,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
 
   @Override
   void work() {
-    Coordinator.LeaderTerm reign = coordinator.leaderTerm();
+    LeaderTerm reign = coordinator.leaderTerm();
     if (reign == null || !coordinator.tables().isFormed()) {
       progressByEpoch.clear();
       failWaiters();
@@ -222,7 +222,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     completeWaiters(coordinator.tables());
   }
 
-  private void advance(Coordinator.LeaderTerm reign, ReplicaMove move) throws IOException {
+  private void advance(LeaderTerm reign, ReplicaMove move) throws IOException {
     MoveProgress progress =
         progressByEpoch.computeIfAbsent(
             move.getEpoch(), epoch -> new MoveProgress(nanoTime.getAsLong()));
@@ -270,7 +270,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
    * @return whether the move has ended
    */
   private boolean handleResponse(
-      Coordinator.LeaderTerm reign, ReplicaMove move, MoveProgress progress, boolean isStalled)
+      LeaderTerm reign, ReplicaMove move, MoveProgress progress, boolean isStalled)
       throws IOException {
     SteerReply reply;
     try {
@@ -307,8 +307,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     return false;
   }
 
-  private void end(Coordinator.LeaderTerm reign, ReplicaMove move, String problem)
-      throws IOException {
+  private void end(LeaderTerm reign, ReplicaMove move, String problem) throws IOException {
     EndMove.Builder end =
         EndMove.newBuilder()
             .setGroup(move.getGroup())

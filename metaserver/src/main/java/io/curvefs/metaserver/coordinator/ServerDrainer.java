@@ -6,6 +6,9 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
@@ -48,8 +51,8 @@ public final class ServerDrainer {
   static ClusterPlacementState restrictToDrains(ClusterPlacementState picture) {
     Set<ServerId> leaving =
         picture.servers().stream()
-            .filter(ClusterPlacementState.ServerView::leaving)
-            .map(ClusterPlacementState.ServerView::id)
+            .filter(ServerView::leaving)
+            .map(ServerView::id)
             .collect(Collectors.toSet());
     Set<RaftGroupId> frozenGroups = new HashSet<>(picture.frozenGroups());
     picture.groups().stream()
@@ -59,8 +62,7 @@ public final class ServerDrainer {
   }
 
   /** Removes the leaving servers that have no replicas left. */
-  void removeDrained(Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables)
-      throws IOException {
+  void removeDrained(LeaderTerm leaderTerm, CoordinatorTables tables) throws IOException {
     for (int server : tables.cluster().getLeavingServersList()) {
       if (replicas(tables, server) == 0) {
         JobStepRunner.await(
@@ -79,8 +81,7 @@ public final class ServerDrainer {
     return groups.size();
   }
 
-  CompletableFuture<CoordinateReply> handle(
-      Coordinator.LeaderTerm leaderTerm, EmptyServerRequest request) {
+  CompletableFuture<CoordinateReply> handle(LeaderTerm leaderTerm, EmptyServerRequest request) {
     return coordinator.read(
         tables -> {
           if (!BalanceStepExecutor.hasAllReports(leaderTerm, tables)) {
@@ -109,8 +110,7 @@ public final class ServerDrainer {
         });
   }
 
-  private static boolean isResponsive(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
+  private static boolean isResponsive(LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     return leaderTerm.reports().servers(tables).stream()
         .filter(server -> server.id().value() == id)
         .anyMatch(
@@ -120,7 +120,7 @@ public final class ServerDrainer {
   }
 
   private CompletableFuture<CoordinateReply> begin(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
+      LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     String older =
         ServerJoinLeaveHandler.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
     if (!older.isEmpty()) {
@@ -151,7 +151,7 @@ public final class ServerDrainer {
   }
 
   private CompletableFuture<CoordinateReply> setLeaving(
-      Coordinator.LeaderTerm leaderTerm, int id, boolean leaving) {
+      LeaderTerm leaderTerm, int id, boolean leaving) {
     return coordinator
         .propose(
             leaderTerm,
@@ -166,7 +166,7 @@ public final class ServerDrainer {
   }
 
   private CompletableFuture<CoordinateReply> drainStatus(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
+      LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     return CompletableFuture.completedFuture(
         reply(
             EmptyServerReply.newBuilder()
@@ -175,10 +175,10 @@ public final class ServerDrainer {
   }
 
   /** What the drain of a server is waiting for; empty if nothing blocks it. */
-  private String obstacle(Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
+  private String obstacle(LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
-    List<ClusterPlacementState.GroupView> groups =
+    List<GroupView> groups =
         picture.groups().stream()
             .filter(group -> group.members().contains(new ServerId(id)))
             .toList();
@@ -204,7 +204,7 @@ public final class ServerDrainer {
       return heartbeats.isEmpty() ? placementProblem : placementProblem + ": " + heartbeats;
     }
     boolean isMoving = false;
-    for (ClusterPlacementState.GroupView group : groups) {
+    for (GroupView group : groups) {
       ReplicaMove move = tables.move(group.id().value());
       BalanceStep failed = leaderTerm.balance().lastFailure(group.id());
       if (move != null && move.getState() == ReplicaMove.State.RUNNING) {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -15,12 +16,11 @@ import java.util.stream.Collectors;
 
 /** Handles metaservers joining and leaving the cluster. Thread-safe. */
 record ServerJoinLeaveHandler(Coordinator coordinator) {
-  CompletableFuture<CoordinateReply> join(Coordinator.LeaderTerm leaderTerm, JoinServer join) {
+  CompletableFuture<CoordinateReply> join(LeaderTerm leaderTerm, JoinServer join) {
     return change(leaderTerm, CoordinatorChange.newBuilder().setJoinServer(join), join.getServer());
   }
 
-  CompletableFuture<CoordinateReply> remove(
-      Coordinator.LeaderTerm leaderTerm, RemoveServer remove) {
+  CompletableFuture<CoordinateReply> remove(LeaderTerm leaderTerm, RemoveServer remove) {
     return change(
         leaderTerm,
         CoordinatorChange.newBuilder().setRemoveServer(remove),
@@ -28,7 +28,7 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
   }
 
   private CompletableFuture<CoordinateReply> change(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorChange.Builder change, ServerInfo server) {
+      LeaderTerm leaderTerm, CoordinatorChange.Builder change, ServerInfo server) {
     return coordinator.read(
         tables -> {
           requireAll(tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.metaserver.balance.BalanceThresholds;
-import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -55,13 +55,13 @@ public final class ServerLivenessMonitor extends PeriodicCoordinatorJob {
     if (!tables.isFormed()) {
       return;
     }
-    List<ClusterPlacementState.ServerView> servers = reports.servers(tables);
+    List<ServerView> servers = reports.servers(tables);
     downServers.retainAll(servers.stream().map(server -> server.id().value()).toList());
     if (servers.stream().allMatch(ServerLivenessMonitor::isUnresponsive)) {
       // includes this server: it was suspended and has no current information about the others
       return;
     }
-    for (ClusterPlacementState.ServerView server : servers) {
+    for (ServerView server : servers) {
       int id = server.id().value();
       String name = "server %d on %s".formatted(id, server.host());
       if (isUnresponsive(server)) {
@@ -77,7 +77,7 @@ public final class ServerLivenessMonitor extends PeriodicCoordinatorJob {
     }
   }
 
-  private static boolean isUnresponsive(ClusterPlacementState.ServerView server) {
+  private static boolean isUnresponsive(ServerView server) {
     return server.silentFor().compareTo(HEARTBEAT_TIMEOUT) >= 0;
   }
 }

@@ -4,6 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
@@ -96,12 +98,10 @@ final class ServerReports {
     reports.put(server, new Report(now, heartbeat, groups, last == null ? Map.of() : last.groups));
   }
 
-  /** Returns whether every given server has reported. */
   synchronized boolean haveAllReported(List<ServerInfo> servers) {
     return reports.keySet().containsAll(servers.stream().map(ServerInfo::getId).toList());
   }
 
-  /** Returns whether the server has reported. */
   synchronized boolean hasReported(ServerId server) {
     return reports.containsKey(server.value());
   }
@@ -164,7 +164,7 @@ final class ServerReports {
   }
 
   /** All servers of the cluster. */
-  synchronized List<ClusterPlacementState.ServerView> servers(CoordinatorTables tables) {
+  synchronized List<ServerView> servers(CoordinatorTables tables) {
     long now = nanoTime.getAsLong();
     List<Integer> leaving = tables.cluster().getLeavingServersList();
     return tables.servers().stream()
@@ -172,12 +172,11 @@ final class ServerReports {
         .toList();
   }
 
-  private synchronized ClusterPlacementState.ServerView server(
-      ServerInfo server, boolean leaving, long now) {
+  private synchronized ServerView server(ServerInfo server, boolean leaving, long now) {
     Report last = reports.get(server.getId());
     ServerBeatRequest heartbeat =
         last == null ? ServerBeatRequest.getDefaultInstance() : last.heartbeat;
-    return new ClusterPlacementState.ServerView(
+    return new ServerView(
         new ServerId(server.getId()),
         server.getHost(),
         server.getZone(),
@@ -188,8 +187,7 @@ final class ServerReports {
         heartbeat.getDiskFreeBytes());
   }
 
-  private synchronized ClusterPlacementState.GroupView group(
-      int group, List<Integer> members, long now) {
+  private synchronized GroupView group(int group, List<Integer> members, long now) {
     Integer leader = leader(group, members, now);
     Set<ServerId> behind = new HashSet<>();
     for (int member : members) {
@@ -199,7 +197,7 @@ final class ServerReports {
     }
     GroupLoad load = loads.getOrDefault(group, GroupLoad.getDefaultInstance());
     MovingAverageRate average = operations.get(group);
-    return new ClusterPlacementState.GroupView(
+    return new GroupView(
         new RaftGroupId(group),
         members.stream().map(ServerId::new).toList(),
         leader == null ? null : new ServerId(leader),

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.CloseSession;
@@ -54,13 +55,13 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
 
   @Override
   void work() {
-    Coordinator.LeaderTerm reign = coordinator.leaderTerm();
+    LeaderTerm reign = coordinator.leaderTerm();
     if (reign != null) {
       JobStepRunner.attempt("sessions", () -> endAll(reign));
     }
   }
 
-  private void endAll(Coordinator.LeaderTerm reign) {
+  private void endAll(LeaderTerm reign) {
     CoordinatorTables tables = coordinator.tables();
     if (!tables.isFormed()) {
       return;
@@ -78,7 +79,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     }
   }
 
-  private void close(Coordinator.LeaderTerm reign, SessionId session) throws IOException {
+  private void close(LeaderTerm reign, SessionId session) throws IOException {
     if (!reign.leases().expire(session)) {
       return; // a heartbeat arrived while other sessions were being closed
     }
@@ -100,10 +101,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
    * @param unresponsive the groups that have not responded in this round; this call adds to the set
    */
   private void notifyGroups(
-      Coordinator.LeaderTerm reign,
-      CoordinatorTables tables,
-      int session,
-      Set<Integer> unresponsive)
+      LeaderTerm reign, CoordinatorTables tables, int session, Set<Integer> unresponsive)
       throws IOException {
     Deadline deadline = Deadline.in(RESPONSE_TIMEOUT);
     Map<Integer, CompletableFuture<ParticipateReply>> responses = new LinkedHashMap<>();

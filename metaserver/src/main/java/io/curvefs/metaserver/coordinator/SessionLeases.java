@@ -104,7 +104,6 @@ final class SessionLeases {
     return true;
   }
 
-  /** Removes a closed session. */
   synchronized void end(SessionId session) {
     lastHeartbeat.remove(session);
     reportedStatus.remove(session);

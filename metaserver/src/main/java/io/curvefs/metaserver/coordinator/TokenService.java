@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
@@ -63,7 +64,7 @@ final class TokenService {
     return known;
   }
 
-  CompletableFuture<CoordinateReply> create(Coordinator.LeaderTerm reign, IssuedToken wanted)
+  CompletableFuture<CoordinateReply> create(LeaderTerm reign, IssuedToken wanted)
       throws ErrorCodeException {
     ClusterKey signer = requireKey();
     if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
@@ -95,7 +96,7 @@ final class TokenService {
 
   /** Registers the token that a metaserver keeps for its host, unless it is already registered. */
   CompletableFuture<?> registerServerToken(
-      Coordinator.LeaderTerm reign, CoordinatorTables tables, ServerBeatRequest heartbeat) {
+      LeaderTerm reign, CoordinatorTables tables, ServerBeatRequest heartbeat) {
     ClusterKey signer = key.get();
     if (signer == null
         || !heartbeat.hasOwnToken()
@@ -117,8 +118,7 @@ final class TokenService {
    * Revokes a token. A token in use may be unlisted if it was issued after the backup from which
    * the cluster was restored.
    */
-  CompletableFuture<CoordinateReply> revoke(Coordinator.LeaderTerm reign, long id)
-      throws ErrorCodeException {
+  CompletableFuture<CoordinateReply> revoke(LeaderTerm reign, long id) throws ErrorCodeException {
     ClusterKey signer = requireKey();
     return coordinator.read(
         tables -> {
@@ -156,7 +156,7 @@ final class TokenService {
   }
 
   private CompletableFuture<CoordinatorOutcome> put(
-      Coordinator.LeaderTerm reign, ClusterKey signer, IssuedToken.Builder token) {
+      LeaderTerm reign, ClusterKey signer, IssuedToken.Builder token) {
     token.setCreated(coordinator.now().getSeconds());
     return coordinator.propose(
         reign,

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -42,8 +43,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
     }
   }
 
-  CompletableFuture<CoordinateReply> put(
-      Coordinator.LeaderTerm leaderTerm, PutVolumesRequest request) {
+  CompletableFuture<CoordinateReply> put(LeaderTerm leaderTerm, PutVolumesRequest request) {
     return coordinator.read(
         tables -> {
           int id = tables.requireFileSystem(request.getFileSystem()).getId();
@@ -63,8 +63,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
    * Assigns block groups to a Raft group. Nothing is proposed if none are available, because a full
    * file system sends this request often.
    */
-  CompletableFuture<CoordinateReply> assign(
-      Coordinator.LeaderTerm leaderTerm, AssignBlockGroups request) {
+  CompletableFuture<CoordinateReply> assign(LeaderTerm leaderTerm, AssignBlockGroups request) {
     return coordinator.read(
         tables -> {
           if (tables.groups().stream().noneMatch(group -> group.getId() == request.getGroup())) {
@@ -83,7 +82,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
   }
 
   private CompletableFuture<CoordinateReply> proposeAssignment(
-      Coordinator.LeaderTerm leaderTerm, AssignBlockGroups request) {
+      LeaderTerm leaderTerm, AssignBlockGroups request) {
     return coordinator
         .propose(leaderTerm, CoordinatorChange.newBuilder().setAssignBlockGroups(request))
         .thenCompose(
@@ -106,8 +105,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
         .build();
   }
 
-  CompletableFuture<CoordinateReply> release(
-      Coordinator.LeaderTerm leaderTerm, ReleaseBlockGroups release) {
+  CompletableFuture<CoordinateReply> release(LeaderTerm leaderTerm, ReleaseBlockGroups release) {
     if (release.getAddressesCount() > VolumeEntryApplier.BLOCK_GROUPS_MAX) {
       return RpcErrors.failedWith(
           ErrorCode.BAD_REQUEST,
@@ -146,7 +144,7 @@ record VolumeRequestHandler(Coordinator coordinator) {
             .rows()
             .scan(RowKeys.assignedBlockGroups(fileSystem.getId()), after, LISTED_MAX);
     for (RowView.Row row : rows) {
-      AssignedBlockGroup assigned = RowView.parse(row.value(), AssignedBlockGroup.parser());
+      AssignedBlockGroup assigned = row.parse(AssignedBlockGroup.parser());
       if (list.getGroup() == 0 || list.getGroup() == assigned.getGroup()) {
         long address = RowKeys.addressOf(row.key());
         Volume volume = volumes.get(VolumeRules.numberOf(address));

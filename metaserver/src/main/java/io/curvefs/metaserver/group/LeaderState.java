@@ -4,6 +4,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -40,8 +41,7 @@ public final class LeaderState {
   private final InodeLeaseTable leases;
 
   /** Inode changes of prepared transactions. */
-  private final Map<TransactionId, List<InodeLeaseTable.InodeChange>> prepared =
-      new ConcurrentHashMap<>();
+  private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
 
   private final FreeBlockAllocator space;
   private final BlockDiscardDispatcher discards = new BlockDiscardDispatcher(System::nanoTime);
@@ -86,7 +86,7 @@ public final class LeaderState {
             System::nanoTime,
             this::onUnresponsiveSession);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
-      PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
+      PreparedTransaction part = row.parse(PreparedTransaction.parser());
       prepared(
           part.getId(),
           leases.begin(part.getFileSystem(), ChangedInodes.of(part.getEffectsList())));
@@ -130,7 +130,7 @@ public final class LeaderState {
    * Registers a change that a transaction has prepared or is about to prepare. The change stays in
    * progress until {@link #finished}.
    */
-  void prepared(TransactionId transaction, InodeLeaseTable.InodeChange change) {
+  void prepared(TransactionId transaction, InodeChange change) {
     prepared.merge(
         transaction,
         List.of(change),
@@ -138,15 +138,14 @@ public final class LeaderState {
   }
 
   /** Ends and unregisters a change that the transaction did not prepare after all. */
-  void notPrepared(TransactionId transaction, InodeLeaseTable.InodeChange change) {
+  void notPrepared(TransactionId transaction, InodeChange change) {
     prepared.computeIfPresent(
         transaction,
         (id, changes) -> {
           if (changes.contains(change)) {
             change.end();
           }
-          List<InodeLeaseTable.InodeChange> others =
-              changes.stream().filter(one -> one != change).toList();
+          List<InodeChange> others = changes.stream().filter(one -> one != change).toList();
           return others.isEmpty() ? null : others;
         });
   }
@@ -155,14 +154,13 @@ public final class LeaderState {
     return prepared.containsKey(transaction);
   }
 
-  /** Returns the transactions that are prepared in this group. */
   public Set<TransactionId> prepared() {
     return Set.copyOf(prepared.keySet());
   }
 
   /** Ends the prepared changes of a transaction that has committed or aborted. */
   void finished(TransactionId transaction, boolean committed) {
-    List<InodeLeaseTable.InodeChange> changes = prepared.remove(transaction);
+    List<InodeChange> changes = prepared.remove(transaction);
     if (changes != null) {
       changes.forEach(change -> change.endTransaction(committed));
     }

@@ -8,7 +8,8 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.session.InodeLeaseTable;
-import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.ChangeLinks;
@@ -87,7 +88,6 @@ public final class MetadataRaftGroup {
     requests.increment();
   }
 
-  /** Returns the number of requests counted. */
   public long requests() {
     return requests.sum();
   }
@@ -134,7 +134,7 @@ public final class MetadataRaftGroup {
    */
   public CompletableFuture<Outcome> decide(
       LeaderState leader, Timestamp time, Mutation.Builder mutation) {
-    InodeLeaseTable.InodeChange change =
+    InodeChange change =
         beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
     return proposeWithRecallTimeout(
             change,
@@ -155,7 +155,7 @@ public final class MetadataRaftGroup {
    * continue meanwhile.
    */
   private static CompletableFuture<Outcome> proposeWithRecallTimeout(
-      InodeLeaseTable.InodeChange change, Supplier<CompletableFuture<Outcome>> propose) {
+      InodeChange change, Supplier<CompletableFuture<Outcome>> propose) {
     return change
         .recalled()
         .thenApply(free -> true)
@@ -199,7 +199,7 @@ public final class MetadataRaftGroup {
 
   private CompletableFuture<Outcome> proposeUnleased(
       LeaderState leader, Timestamp time, Mutation.Builder mutation) {
-    List<SessionOpenInodeTracker.FileKey> blockedFiles = new ArrayList<>();
+    List<FileKey> blockedFiles = new ArrayList<>();
     for (Effect.Builder effect : mutation.getEffectsBuilderList()) {
       if (!blockOpensIfMoved(leader, mutation.getFileSystem(), effect, blockedFiles)) {
         blockedFiles.forEach(leader.opens()::unblockOpens);
@@ -218,9 +218,7 @@ public final class MetadataRaftGroup {
    * reliable for these inodes only from then on.
    */
   private static CompletableFuture<ChangeResult> proposeAfterRecall(
-      InodeLeaseTable.InodeChange change,
-      long lease,
-      Supplier<CompletableFuture<Outcome>> propose) {
+      InodeChange change, long lease, Supplier<CompletableFuture<Outcome>> propose) {
     return change
         .recalled()
         .thenCompose(free -> propose.get())
@@ -236,18 +234,18 @@ public final class MetadataRaftGroup {
                     outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
   }
 
-  private static InodeLeaseTable.InodeChange beginTransactionPart(
+  private static InodeChange beginTransactionPart(
       LeaderState leader, int fileSystem, List<Effect> effects) {
-    InodeLeaseTable.InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
     if (ChangedInodes.onlyInsert(effects)) {
       change.markOnlyInserts();
     }
     return change;
   }
 
-  private static InodeLeaseTable.InodeChange begin(
+  private static InodeChange begin(
       LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
-    InodeLeaseTable.InodeChange change = leader.leases().begin(fileSystem, inodes, session);
+    InodeChange change = leader.leases().begin(fileSystem, inodes, session);
     if (!change.recalled().isDone()) {
       CompletableFuture.delayedExecutor(change.maxWaitNanos(), TimeUnit.NANOSECONDS)
           .execute(leader.leases()::expire);
@@ -261,7 +259,7 @@ public final class MetadataRaftGroup {
    */
   public CompletableFuture<Outcome> propose(
       LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
-    InodeLeaseTable.InodeChange change =
+    InodeChange change =
         beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList());
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
@@ -290,7 +288,7 @@ public final class MetadataRaftGroup {
 
   private CompletableFuture<Outcome> proposeUnleased(
       LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
-    List<SessionOpenInodeTracker.FileKey> blockedFiles = new ArrayList<>();
+    List<FileKey> blockedFiles = new ArrayList<>();
     for (Effect.Builder effect : prepare.getEffectsBuilderList()) {
       markOpen(leader, prepare.getFileSystem(), effect, blockedFiles);
       if (effect.hasInsertInode()) {
@@ -345,16 +343,12 @@ public final class MetadataRaftGroup {
 
   /** Records in an effect that removes a link whether any session may have the inode open. */
   private static void markOpen(
-      LeaderState leader,
-      int fileSystem,
-      Effect.Builder effect,
-      List<SessionOpenInodeTracker.FileKey> blockedFiles) {
+      LeaderState leader, int fileSystem, Effect.Builder effect, List<FileKey> blockedFiles) {
     if (!effect.hasChangeLinks() || effect.getChangeLinks().getDelta() >= 0) {
       return;
     }
     ChangeLinks.Builder change = effect.getChangeLinksBuilder();
-    SessionOpenInodeTracker.FileKey file =
-        new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(change.getInode()));
+    FileKey file = new FileKey(fileSystem, new InodeId(change.getInode()));
     boolean isBlocked = leader.opens().tryBlockOpens(file);
     change.setMayBeOpen(!isBlocked);
     if (isBlocked) {
@@ -368,16 +362,11 @@ public final class MetadataRaftGroup {
    * @return false if the file may already be open
    */
   private static boolean blockOpensIfMoved(
-      LeaderState leader,
-      int fileSystem,
-      Effect.Builder effect,
-      List<SessionOpenInodeTracker.FileKey> blockedFiles) {
+      LeaderState leader, int fileSystem, Effect.Builder effect, List<FileKey> blockedFiles) {
     if (!effect.getCommitBlocks().getMoved()) {
       return true;
     }
-    SessionOpenInodeTracker.FileKey file =
-        new SessionOpenInodeTracker.FileKey(
-            fileSystem, new InodeId(effect.getCommitBlocks().getInode()));
+    FileKey file = new FileKey(fileSystem, new InodeId(effect.getCommitBlocks().getInode()));
     return leader.opens().tryBlockOpens(file) && blockedFiles.add(file);
   }
 
@@ -388,9 +377,7 @@ public final class MetadataRaftGroup {
   }
 
   private static CompletableFuture<Outcome> unblockOpensAfter(
-      LeaderState leader,
-      List<SessionOpenInodeTracker.FileKey> blockedFiles,
-      CompletableFuture<Outcome> outcome) {
+      LeaderState leader, List<FileKey> blockedFiles, CompletableFuture<Outcome> outcome) {
     if (blockedFiles.isEmpty()) {
       return outcome;
     }

@@ -96,7 +96,6 @@ public final class ClusterMap implements PartitionPlacement {
     return latest.getRouting().getCoordinatorsList();
   }
 
-  /** Returns the replica moves in progress. */
   List<ReplicaMove> moves() {
     return latest.getRouting().getMovesList();
   }

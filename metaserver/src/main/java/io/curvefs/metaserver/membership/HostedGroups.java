@@ -17,7 +17,6 @@ import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
@@ -201,7 +200,7 @@ public final class HostedGroups implements AutoCloseable {
       return load.clearLeader().build();
     }
     for (Row row : group.rows().scan(RowKeys.partitions(), null, PARTITIONS_MAX)) {
-      Partition partition = RowView.parse(row.value(), Partition.parser());
+      Partition partition = row.parse(Partition.parser());
       load.setInodes(load.getInodes() + partition.getInodes());
       load.setBytes(load.getBytes() + partition.getBytes());
     }

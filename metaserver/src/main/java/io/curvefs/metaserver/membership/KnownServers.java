@@ -143,7 +143,6 @@ public final class KnownServers {
     return known == null ? RaftNames.ofInitialServer(address) : RaftNames.of(known);
   }
 
-  /** Returns the server with the given Raft name. */
   public synchronized Optional<ServerInfo> byRaftName(HostPort raftName) {
     return servers.values().stream()
         .filter(server -> RaftNames.of(server).equals(raftName))

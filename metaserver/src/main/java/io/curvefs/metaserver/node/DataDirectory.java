@@ -3,25 +3,22 @@ package io.curvefs.metaserver.node;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.io.Checksums;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.Writer;
 import java.nio.channels.FileChannel;
-import java.nio.channels.FileLock;
-import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Base64;
 import java.util.Collection;
 import java.util.HexFormat;
@@ -105,12 +102,16 @@ public final class DataDirectory implements AutoCloseable {
    */
   public static DataDirectory open(MetaServerConfig config) throws IOException {
     Path root = config.dataDirectory();
-    Files.createDirectories(
-        root, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    Files.createDirectories(root, LocalFiles.OWNER_ONLY_DIRECTORY);
     FileChannel lockFile =
         FileChannel.open(root.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
     try {
-      lock(root, lockFile);
+      if (!LocalFiles.tryLock(lockFile)) {
+        throw new IOException(
+            "another metaserver is running on "
+                + root
+                + ": stop it, or use a different --data-dir");
+      }
       Properties identity = read(root);
       String id = config.id().toString();
       String peers = text(config.peers());
@@ -171,13 +172,8 @@ public final class DataDirectory implements AutoCloseable {
    * cannot exchange messages. The initial servers compute it before the cluster exists.
    */
   private static String tag(String peers) {
-    try {
-      byte[] digest =
-          MessageDigest.getInstance("SHA-256").digest(peers.getBytes(StandardCharsets.UTF_8));
-      return "curvefs-" + HexFormat.of().formatHex(digest, 0, 4);
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("every Java has SHA-256", e);
-    }
+    byte[] digest = Checksums.sha256(peers.getBytes(StandardCharsets.UTF_8));
+    return "curvefs-" + HexFormat.of().formatHex(digest, 0, 4);
   }
 
   private static ServerInfo info(ServerId id, HostPort address, String raftName) {
@@ -223,19 +219,6 @@ public final class DataDirectory implements AutoCloseable {
               return info(id, HostPort.parse(fields[0]), fields[1]);
             })
         .toList();
-  }
-
-  private static void lock(Path root, FileChannel lockFile) throws IOException {
-    FileLock lock;
-    try {
-      lock = lockFile.tryLock();
-    } catch (OverlappingFileLockException e) {
-      lock = null;
-    }
-    if (lock == null) {
-      throw new IOException(
-          "another metaserver is running on " + root + ": stop it, or use a different --data-dir");
-    }
   }
 
   /** Reads the identity, which is empty if the directory is missing or has never been used. */
@@ -319,7 +302,7 @@ public final class DataDirectory implements AutoCloseable {
               + "): free up space there if the disk is full",
           e);
     }
-    MetaserverLocalFiles.force(next);
+    LocalFiles.force(next);
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
@@ -347,7 +330,7 @@ public final class DataDirectory implements AutoCloseable {
   public synchronized void saveKey(KeptKey key) throws IOException {
     identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
     save();
-    MetaserverLocalFiles.force(root);
+    LocalFiles.force(root);
   }
 
   /** Returns whether this server has joined, or is about to join, an existing cluster. */
@@ -439,21 +422,21 @@ public final class DataDirectory implements AutoCloseable {
   public void deleteGroup(RaftGroupId group) throws IOException {
     Path gone = root.resolve(GROUPS).resolve(group + DELETING_SUFFIX);
     Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
-    MetaserverLocalFiles.deleteTree(gone);
+    LocalFiles.deleteTree(gone);
   }
 
   /** Finishes deletions that were interrupted by a process exit. */
   private static void finishDeletions(Path root) throws IOException {
-    for (Path group : MetaserverLocalFiles.list(root.resolve(GROUPS))) {
+    for (Path group : LocalFiles.list(root.resolve(GROUPS))) {
       if (group.toString().endsWith(DELETING_SUFFIX)) {
-        MetaserverLocalFiles.deleteTree(group);
+        LocalFiles.deleteTree(group);
       }
     }
   }
 
   /** Groups that this server has hosted before. */
   public List<RaftGroupId> groups() throws IOException {
-    return MetaserverLocalFiles.list(root.resolve(GROUPS)).stream()
+    return LocalFiles.list(root.resolve(GROUPS)).stream()
         .map(path -> path.getFileName().toString())
         .filter(name -> name.matches("\\d+"))
         .map(name -> new RaftGroupId(Integer.parseInt(name)))

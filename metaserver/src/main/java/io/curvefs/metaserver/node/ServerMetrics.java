@@ -8,7 +8,8 @@ import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
+import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupLoad;
@@ -128,7 +129,6 @@ public final class ServerMetrics implements AutoCloseable {
     };
   }
 
-  /** Registers the gauges of a hosted group. */
   public void registerGroup(RaftGroupReplica<?> group) {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
     gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
@@ -137,9 +137,9 @@ public final class ServerMetrics implements AutoCloseable {
     position("curvefs.raft.committed.index", group, ReplicaRaftProgress::committedIndex);
     position("curvefs.raft.applied.index", group, ReplicaRaftProgress::appliedIndex);
     gauge("curvefs.raft.log.bytes", group.id(), group::logBytes);
-    store("curvefs.store.file.bytes", group, ReplicaRowStore.SizeStats::fileBytes);
-    store("curvefs.store.memory.bytes", group, ReplicaRowStore.SizeStats::memoryBytes);
-    store("curvefs.store.rows", group, ReplicaRowStore.SizeStats::rows);
+    store("curvefs.store.file.bytes", group, SizeStats::fileBytes);
+    store("curvefs.store.memory.bytes", group, SizeStats::memoryBytes);
+    store("curvefs.store.rows", group, SizeStats::rows);
   }
 
   /**
@@ -152,9 +152,9 @@ public final class ServerMetrics implements AutoCloseable {
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
     gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
     gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
-    space("total", group, VolumeSpaceRows.HeldBlockGroupRow::usableBlocks);
-    space("used", group, VolumeSpaceRows.HeldBlockGroupRow::fileBlocks);
-    space("reserved", group, VolumeSpaceRows.HeldBlockGroupRow::sessionBlocks);
+    space("total", group, HeldBlockGroupRow::usableBlocks);
+    space("used", group, HeldBlockGroupRow::fileBlocks);
+    space("reserved", group, HeldBlockGroupRow::sessionBlocks);
     space("quarantined", group, held -> held.group().getQuarantined());
     gauge(
         "curvefs.group.open.files",
@@ -167,9 +167,7 @@ public final class ServerMetrics implements AutoCloseable {
 
   /** Registers a gauge of bytes in the group's block groups, across all file systems. */
   private void space(
-      String what,
-      MetadataRaftGroup group,
-      ToLongFunction<VolumeSpaceRows.HeldBlockGroupRow> blocks) {
+      String what, MetadataRaftGroup group, ToLongFunction<HeldBlockGroupRow> blocks) {
     LongSupplier bytes =
         () ->
             group.leadership() == null
@@ -199,8 +197,7 @@ public final class ServerMetrics implements AutoCloseable {
     gauge(name, group.id(), () -> value.applyAsLong(group.position()));
   }
 
-  private void store(
-      String name, RaftGroupReplica<?> group, ToLongFunction<ReplicaRowStore.SizeStats> value) {
+  private void store(String name, RaftGroupReplica<?> group, ToLongFunction<SizeStats> value) {
     gauge(name, group.id(), () -> value.applyAsLong(group.storeStats()));
   }
 

@@ -31,7 +31,6 @@ public interface MutationPlanningContext {
    */
   @Nullable Inode inode(InodeId id) throws ErrorCodeException, CannotPlanYetException;
 
-  /** Whether the partition belongs to this group. */
   boolean isLocal(int partition) throws ErrorCodeException;
 
   /** See {@link #inode}. */
@@ -61,7 +60,6 @@ public interface MutationPlanningContext {
    */
   boolean hasEntry(InodeId parent, ByteString name);
 
-  /** The partition for a new directory. */
   int choosePartition() throws ErrorCodeException;
 
   /**
@@ -116,6 +114,5 @@ public interface MutationPlanningContext {
   /** See {@code Mutation.era}. */
   int era();
 
-  /** The timestamp of the change. */
   Timestamp time();
 }

@@ -152,7 +152,6 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
     return machine.awaitTransfer(term);
   }
 
-  /** Resumes proposals after {@link #pauseProposals}. */
   public void resumeProposals() {
     gate.open();
   }

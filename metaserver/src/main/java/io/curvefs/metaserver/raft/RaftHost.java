@@ -11,10 +11,10 @@ import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.proto.Closure;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -309,7 +309,7 @@ public final class RaftHost implements AutoCloseable {
     if (!initialMembers.isEmpty() && !Files.exists(directory.resolve(STATE))) {
       Path next = directory.resolve(MEMBERS + ".new");
       Files.write(next, initialMembers.stream().map(HostPort::toString).toList());
-      MetaserverLocalFiles.publish(next, file);
+      LocalFiles.publish(next, file);
     }
     return initialMembers;
   }

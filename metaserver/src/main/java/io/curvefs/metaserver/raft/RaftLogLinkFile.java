@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.raft;
 
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -99,8 +99,8 @@ record RaftLogLinkFile(RaftGroupId group, Path directory, SharedRaftLogStore sto
     Files.createDirectories(directory);
     Path next = directory.resolve(FILE + ".new");
     Files.writeString(next, content(number));
-    MetaserverLocalFiles.publish(next, directory.resolve(FILE));
-    MetaserverLocalFiles.force(directory.resolveSibling("."));
+    LocalFiles.publish(next, directory.resolve(FILE));
+    LocalFiles.force(directory.resolveSibling("."));
   }
 
   /**
@@ -111,9 +111,8 @@ record RaftLogLinkFile(RaftGroupId group, Path directory, SharedRaftLogStore sto
     return "log " + number + " of the raft logs of all groups, which a newer curvefs keeps\n";
   }
 
-  /** Deletes the leftover files of a migrated log. */
   private void deleteLegacyFiles() throws IOException {
-    for (Path file : MetaserverLocalFiles.list(directory)) {
+    for (Path file : LocalFiles.list(directory)) {
       if (!file.endsWith(FILE)) {
         Files.delete(file);
       }

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
@@ -37,7 +38,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
   void requireObjectsOf(S3Location before) throws IOException {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     if (store.list(marker, null, 1).objects().isEmpty()) {
-      List<ObjectListPage.ListedObject> others = store.list("", null, 1).objects();
+      List<ListedObject> others = store.list("", null, 1).objects();
       throw new IOException(
           location
               + " has no objects of file system '"
@@ -64,8 +65,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
       return;
     }
     ObjectListPage page = store.list(prefix, null, PAGE);
-    Set<String> found =
-        page.objects().stream().map(ObjectListPage.ListedObject::key).collect(Collectors.toSet());
+    Set<String> found = page.objects().stream().map(ListedObject::key).collect(Collectors.toSet());
     String last = page.more() ? page.objects().get(page.objects().size() - 1).key() : "~";
     for (String key : expected) {
       if (!found.contains(key)
@@ -81,9 +81,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
 
   private static List<String> keys(ObjectStore old, String prefix) {
     try {
-      return old.list(prefix, null, PAGE).objects().stream()
-          .map(ObjectListPage.ListedObject::key)
-          .toList();
+      return old.list(prefix, null, PAGE).objects().stream().map(ListedObject::key).toList();
     } catch (ObjectStoreException e) {
       return List.of(); // the old store is unavailable, which may be the reason for replacing it
     }

@@ -14,7 +14,7 @@ import io.curvefs.metaserver.operation.CrossGroupReadException;
 import io.curvefs.metaserver.operation.MutationPlan;
 import io.curvefs.metaserver.operation.MutationPlanner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
-import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.InodeLeaseTable.ChangeLeaseInfo;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.NamespaceRows;
@@ -22,7 +22,7 @@ import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.ReclaimableSpaceChecker;
-import io.curvefs.metaserver.supply.SpaceBorrower;
+import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.transaction.LocalPlanningContext;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.proto.ChunkExtents;
@@ -56,8 +56,7 @@ final class MutationService {
   private static final int LOCKED_PAUSE_MICROS = 500;
 
   /** Empty lease information, for changes whose leases were all recalled beforehand. */
-  private static final InodeLeaseTable.ChangeLeaseInfo NO_LEASE_INFO =
-      new InodeLeaseTable.ChangeLeaseInfo(List.of(), 0, List.of());
+  private static final ChangeLeaseInfo NO_LEASE_INFO = new ChangeLeaseInfo(List.of(), 0, List.of());
 
   private final PartitionPlacement placement;
   private final SessionAdmission admission;
@@ -223,8 +222,7 @@ final class MutationService {
       boolean moving = request.getReserve().getMoving();
       if (moving && requestedMoreSpace) {
         // Space that is still too fragmented will stay so.
-        return rejectForNoSpace(
-            leadership, pool, shortage.blocks(), SpaceBorrower.BorrowResult.NONE);
+        return rejectForNoSpace(leadership, pool, shortage.blocks(), BorrowResult.NONE);
       }
       requestedMoreSpace = true;
       return (moving
@@ -233,7 +231,7 @@ final class MutationService {
           .thenCompose(
               supplied -> {
                 boolean free = leadership.space().free(pool) >= shortage.blocks();
-                boolean came = supplied == SpaceBorrower.BorrowResult.SOME;
+                boolean came = supplied == BorrowResult.SOME;
                 boolean again = !came && free && !moving && !retriedAllocation;
                 // only once, because the free blocks may be too fragmented
                 retriedAllocation |= again;
@@ -244,15 +242,15 @@ final class MutationService {
     }
 
     private CompletableFuture<MutateReply> rejectForNoSpace(
-        LeaderState leadership, VolumePool pool, int blocks, SpaceBorrower.BorrowResult supplied) {
+        LeaderState leadership, VolumePool pool, int blocks, BorrowResult supplied) {
       return CompletableFuture.supplyAsync(
               () -> noSpaceError(leadership, pool, blocks, supplied), readers)
           .thenCompose(refusal -> reject(leadership, refusal));
     }
 
     private ErrorCodeException noSpaceError(
-        LeaderState leadership, VolumePool pool, int blocks, SpaceBorrower.BorrowResult supplied) {
-      if (supplied == SpaceBorrower.BorrowResult.SOON) {
+        LeaderState leadership, VolumePool pool, int blocks, BorrowResult supplied) {
+      if (supplied == BorrowResult.SOON) {
         return new ErrorCodeException(ErrorCode.SPACE_RESTS);
       }
       boolean isHeldOpen;
@@ -263,7 +261,7 @@ final class MutationService {
         if (cameFree || reclaimable.hasPendingFrees() || reclaimable.isReserved()) {
           return new ErrorCodeException(ErrorCode.SPACE_RESTS);
         }
-        isHeldOpen = supplied == SpaceBorrower.BorrowResult.HELD_OPEN || reclaimable.isHeldOpen();
+        isHeldOpen = supplied == BorrowResult.HELD_OPEN || reclaimable.isHeldOpen();
       }
       return new ErrorCodeException(
           isHeldOpen ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC,
@@ -307,7 +305,7 @@ final class MutationService {
      * @param leaseInfo the lease information to return to the session if inodes have changed
      */
     private CompletableFuture<MutateReply> conclude(
-        LeaderState leadership, Outcome outcome, InodeLeaseTable.ChangeLeaseInfo leaseInfo) {
+        LeaderState leadership, Outcome outcome, ChangeLeaseInfo leaseInfo) {
       return switch (outcome.getKind()) {
         case APPLIED, REPEATED -> {
           if (outcome.hasInode()) {
@@ -423,8 +421,7 @@ final class MutationService {
     return reply(outcome, NO_LEASE_INFO).build();
   }
 
-  private static MutateReply.Builder reply(
-      Outcome outcome, InodeLeaseTable.ChangeLeaseInfo leaseInfo) {
+  private static MutateReply.Builder reply(Outcome outcome, ChangeLeaseInfo leaseInfo) {
     MutateReply.Builder reply = MutateReply.newBuilder();
     if (outcome.getKind() == Outcome.Kind.REPEATED) {
       reply.setChangedBefore(true);

@@ -7,7 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
-import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
@@ -15,9 +15,8 @@ import io.curvefs.metaserver.state.PagedRowScanner;
 import io.curvefs.metaserver.state.QuotaRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.state.TrashRowReader;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
@@ -171,7 +170,7 @@ record NamespaceReadService(
       case GET_CHUNKS -> chunks(namespace, request.getGetChunks());
       case GET_FILES -> files(namespace, request.getGetFiles());
       case GET_CONTENTS -> {
-        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRowsForLookups()) {
+        try (RowSnapshot rows = group.raft().freezeRowsForLookups()) {
           yield new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
         }
       }
@@ -195,17 +194,17 @@ record NamespaceReadService(
       case GET_QUOTAS -> QuotaRows.read(group.rows(), fileSystem, request.getGetQuotas());
       case GET_USAGE -> usage(group, fileSystem);
       case LIST_TRASH -> {
-        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+        try (RowSnapshot rows = group.raft().freezeRows()) {
           yield new TrashRowReader(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
         }
       }
       case SCAN_CHUNKS -> {
-        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+        try (RowSnapshot rows = group.raft().freezeRows()) {
           yield PagedRowScanner.of(rows, fileSystem).chunks(request.getScanChunks());
         }
       }
       case FIND_NAMES -> {
-        try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+        try (RowSnapshot rows = group.raft().freezeRows()) {
           yield PagedRowScanner.of(rows, fileSystem).names(request.getFindNames());
         }
       }
@@ -363,7 +362,7 @@ record NamespaceReadService(
   private static ReadReply usage(MetadataRaftGroup group, int fileSystem) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     for (Row row : group.rows().scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
-      Partition partition = RowView.parse(row.value(), Partition.parser());
+      Partition partition = row.parse(Partition.parser());
       reply
           .setUsedBytes(reply.getUsedBytes() + partition.getBytes())
           .setUsedInodes(reply.getUsedInodes() + partition.getInodes())
@@ -401,8 +400,7 @@ record NamespaceReadService(
       Deadline deadline) {
     Open open = request.getOpen();
     int fileSystem = request.getTarget().getFileSystem();
-    SessionOpenInodeTracker.FileKey file =
-        new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(open.getInode()));
+    FileKey file = new FileKey(fileSystem, new InodeId(open.getInode()));
     boolean heldAlready = leadership.opens().isOpenBy(file, session);
     if (!leadership.opens().open(file, session, open.getNumber())) {
       return retryLater(
@@ -449,11 +447,7 @@ record NamespaceReadService(
   }
 
   private static void undoOpen(
-      LeaderState leadership,
-      SessionOpenInodeTracker.FileKey file,
-      SessionId session,
-      Open open,
-      boolean heldAlready) {
+      LeaderState leadership, FileKey file, SessionId session, Open open, boolean heldAlready) {
     if (!heldAlready) {
       leadership.opens().close(file, session, open.getNumber());
     }

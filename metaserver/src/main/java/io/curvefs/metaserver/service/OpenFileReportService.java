@@ -8,6 +8,7 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.OpenInode;
@@ -38,7 +39,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
             admitted -> {
               SessionOpenInodeTracker opens = leadership.opens();
               int fileSystem = request.getTarget().getFileSystem();
-              Map<SessionOpenInodeTracker.FileKey, Long> opened = files(fileSystem, request);
+              Map<FileKey, Long> opened = files(fileSystem, request);
               boolean recorded =
                   request.getWhole()
                       ? opens.report(session, opened, request.getUpTo())
@@ -105,16 +106,15 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
             });
   }
 
-  private static Map<SessionOpenInodeTracker.FileKey, Long> files(
-      int fileSystem, KeepOpenRequest request) {
-    Map<SessionOpenInodeTracker.FileKey, Long> files = new HashMap<>();
+  private static Map<FileKey, Long> files(int fileSystem, KeepOpenRequest request) {
+    Map<FileKey, Long> files = new HashMap<>();
     for (OpenInode opened : request.getOpenedList()) {
       files.merge(file(fileSystem, opened), opened.getNumber(), Math::max);
     }
     return files;
   }
 
-  private static SessionOpenInodeTracker.FileKey file(int fileSystem, OpenInode inode) {
-    return new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(inode.getInode()));
+  private static FileKey file(int fileSystem, OpenInode inode) {
+    return new FileKey(fileSystem, new InodeId(inode.getInode()));
   }
 }

@@ -11,7 +11,8 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.SpaceAudit;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
+import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroupUsage;
@@ -74,7 +75,7 @@ final class SpaceQueryService {
         .barrier(leadership)
         .thenApplyAsync(
             passed -> {
-              try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+              try (RowSnapshot rows = group.raft().freezeRows()) {
                 return usage(rows, leadership, fileSystem, get);
               }
             },
@@ -118,7 +119,7 @@ final class SpaceQueryService {
             .readBarrier()
             .thenApplyAsync(
                 passed -> {
-                  try (ReplicaRowStore.RowSnapshot rows = group.raft().freezeRows()) {
+                  try (RowSnapshot rows = group.raft().freezeRows()) {
                     return ReadReply.newBuilder()
                         .setSpaceCheck(SpaceAudit.check(rows, id.fileSystem))
                         .build();
@@ -138,11 +139,11 @@ final class SpaceQueryService {
     VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
     TrashRowReader trash = new TrashRowReader(rows, fileSystem);
     Map<String, SpaceUsage.Builder> pools = new TreeMap<>();
-    List<VolumeSpaceRows.HeldBlockGroupRow> some =
+    List<HeldBlockGroupRow> some =
         get.getByBlockGroup()
             ? space.heldBlockGroups(get.getAfter(), BLOCK_GROUPS_MAX)
             : space.heldBlockGroups();
-    for (VolumeSpaceRows.HeldBlockGroupRow held : some) {
+    for (HeldBlockGroupRow held : some) {
       HeldBlockGroup counted = held.group();
       SpaceUsage.Builder pool =
           pools.computeIfAbsent(
@@ -170,7 +171,7 @@ final class SpaceQueryService {
     return reply.build();
   }
 
-  private static BlockGroupUsage usage(VolumeSpaceRows.HeldBlockGroupRow held, Bitmap bitmap) {
+  private static BlockGroupUsage usage(HeldBlockGroupRow held, Bitmap bitmap) {
     ByteString bits = ByteString.EMPTY;
     for (int i = 0; i < bitmap.segments(); i++) {
       bits = bits.concat(UnsafeByteOperations.unsafeWrap(bitmap.segment(i)));

@@ -571,7 +571,6 @@ public final class InodeLeaseTable {
     }
   }
 
-  /** Releases all leases of an ended session. */
   public void removeSession(SessionId session) {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {

@@ -28,7 +28,6 @@ final class InodeRangeLeaseHolders {
 
   private final BitSet holders = new BitSet();
 
-  /** Returns an inode's offset within its range. */
   static int offsetOf(long inode) {
     return (int) inode & ((1 << BITS) - 1);
   }
@@ -71,17 +70,14 @@ final class InodeRangeLeaseHolders {
     return offsets;
   }
 
-  /** Returns the offsets of the leased inodes. */
   IntStream leasedOffsets() {
     return IntStream.range(0, reliers.length).filter(offset -> reliers[offset] != NO_HOLDER);
   }
 
-  /** Clears all leases on an inode. */
   void clearLeases(int offset) {
     reliers[offset] = NO_HOLDER;
   }
 
-  /** Removes all leases of a holder. */
   void removeHolder(int holder) {
     if (holders.get(holder)) {
       holders.clear(holder);

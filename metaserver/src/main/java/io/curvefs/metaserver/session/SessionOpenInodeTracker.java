@@ -160,7 +160,6 @@ public final class SessionOpenInodeTracker {
     retained.values().removeIf(since -> nowNanos - since >= RETENTION.toNanos());
   }
 
-  /** Removes all opens of an ended session. */
   public synchronized void removeSession(SessionId session) {
     unreported.remove(session);
     closeAll(session, Long.MAX_VALUE);

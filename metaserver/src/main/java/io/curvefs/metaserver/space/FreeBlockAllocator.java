@@ -2,6 +2,7 @@ package io.curvefs.metaserver.space;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -92,7 +93,7 @@ public final class FreeBlockAllocator {
       }
       int fileSystem = RowKeys.fileSystemOf(next.get(0).key());
       VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
-      for (VolumeSpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
+      for (HeldBlockGroupRow held : space.heldBlockGroups()) {
         add(new VolumePool(fileSystem, held.group().getPoolSet()), held, used(space, held));
       }
       after = RowKeys.heldBlockGroups(fileSystem + 1);
@@ -103,7 +104,7 @@ public final class FreeBlockAllocator {
    * Avoids reading the bitmaps of full block groups: there may be millions, and the term cannot
    * start until all are loaded.
    */
-  private static Bitmap used(VolumeSpaceRows space, VolumeSpaceRows.HeldBlockGroupRow held) {
+  private static Bitmap used(VolumeSpaceRows space, HeldBlockGroupRow held) {
     int blocks = held.group().getBlocks();
     if (held.group().getUsed() < blocks) {
       return space.bitmap(held);
@@ -115,8 +116,7 @@ public final class FreeBlockAllocator {
     return full;
   }
 
-  private synchronized void add(
-      VolumePool pool, VolumeSpaceRows.HeldBlockGroupRow held, Bitmap used) {
+  private synchronized void add(VolumePool pool, HeldBlockGroupRow held, Bitmap used) {
     add(pool, held.address(), used);
     if (held.isBorrowed()) {
       borrowed.add(new GroupAddress(pool.fileSystem(), held.address()));

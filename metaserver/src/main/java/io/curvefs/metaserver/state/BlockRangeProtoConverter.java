@@ -29,7 +29,6 @@ public final class BlockRangeProtoConverter {
     return ranges.stream().map(BlockRangeProtoConverter::of).toList();
   }
 
-  /** Converts a range to its protobuf message. */
   public static io.curvefs.proto.BlockRange message(BlockRange range) {
     return io.curvefs.proto.BlockRange.newBuilder()
         .setAddress(range.address())

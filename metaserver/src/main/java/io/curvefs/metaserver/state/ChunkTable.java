@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.state;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.NamespaceRows.IndexedChunk;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BlockExtent;
@@ -74,7 +75,6 @@ final class ChunkTable {
     return chunk;
   }
 
-  /** Replaces the extents of a chunk. */
   void putExtents(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
       throws StalePlanException {
     putExtents(
@@ -182,9 +182,9 @@ final class ChunkTable {
     Cut cut = inode.getCuts(which);
     int next = cut.getFirst();
     long extents = 0;
-    List<NamespaceRows.IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
+    List<IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
     while (!some.isEmpty()) {
-      for (NamespaceRows.IndexedChunk row : some) {
+      for (IndexedChunk row : some) {
         if (extents >= extentsMax) {
           inode.setCuts(which, cut.toBuilder().setFirst(next));
           return;
@@ -200,7 +200,7 @@ final class ChunkTable {
     inode.removeCuts(which);
   }
 
-  private List<NamespaceRows.IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
+  private List<IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
     return namespace.chunkRows(new InodeId(inode.getId()), first, ROWS_PER_SCAN).stream()
         .filter(row -> row.index() < end)
         .toList();

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.state;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.TransactionLocks.LockCheck;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -117,7 +118,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
             time,
             index,
             mutation.getEra(),
-            TransactionLocks.LockCheck.excluding(decided(mutation)));
+            LockCheck.excluding(decided(mutation)));
     for (Effect effect : mutation.getEffectsList()) {
       applier.apply(effect);
     }
@@ -182,13 +183,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     int fileSystem = prepare.getFileSystem();
     EffectApplier applier =
         new EffectApplier(
-            rows,
-            fileSystem,
-            NO_SESSION,
-            time,
-            index,
-            NO_ERA,
-            TransactionLocks.LockCheck.excluding(id));
+            rows, fileSystem, NO_SESSION, time, index, NO_ERA, LockCheck.excluding(id));
     for (Effect effect : prepare.getEffectsList()) {
       applier.apply(effect);
     }
@@ -222,7 +217,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static Outcome finish(FinishTransaction finish, long index, WriteSet rows) {
     TransactionId id = finish.getId();
     for (RowView.Row row : rows.scan(RowKeys.prepared(id), null, PARTS_MAX)) {
-      PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
+      PreparedTransaction part = row.parse(PreparedTransaction.parser());
       if (finish.getCommit() && fileSystemExists(part.getFileSystem(), rows)) {
         commitPrepared(part, index, rows);
       }
@@ -247,13 +242,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static void commitPrepared(PreparedTransaction part, long index, WriteSet rows) {
     EffectApplier applier =
         new EffectApplier(
-            rows,
-            part.getFileSystem(),
-            NO_SESSION,
-            part.getTime(),
-            index,
-            NO_ERA,
-            TransactionLocks.LockCheck.NONE);
+            rows, part.getFileSystem(), NO_SESSION, part.getTime(), index, NO_ERA, LockCheck.NONE);
     try {
       for (Effect effect : part.getEffectsList()) {
         applier.apply(effect);

@@ -17,7 +17,6 @@ import java.util.Set;
  * whether held or expired, and no held lock belongs to an expired session.
  */
 public final class FileLockRows {
-  private static final int ROWS_PER_SCAN = 1000;
 
   private FileLockRows() {}
 
@@ -58,17 +57,15 @@ public final class FileLockRows {
   }
 
   static void expire(WriteSet rows, ExpireSession expiry) {
-    List<RowView.Row> some = rows.scan(RowKeys.fileLocks(), null, ROWS_PER_SCAN);
-    while (!some.isEmpty()) {
-      for (RowView.Row row : some) {
-        HeldLocks before = RowView.parse(row.value(), HeldLocks.parser());
-        HeldLocks after = expire(before, expiry);
-        if (!after.equals(before)) {
-          put(rows, row.key(), after);
-        }
-      }
-      some = rows.scan(RowKeys.fileLocks(), some.get(some.size() - 1).key(), ROWS_PER_SCAN);
-    }
+    rows.forEachRow(
+        RowKeys.fileLocks(),
+        row -> {
+          HeldLocks before = row.parse(HeldLocks.parser());
+          HeldLocks after = expire(before, expiry);
+          if (!after.equals(before)) {
+            put(rows, row.key(), after);
+          }
+        });
   }
 
   private static HeldLocks expire(HeldLocks row, ExpireSession expiry) {

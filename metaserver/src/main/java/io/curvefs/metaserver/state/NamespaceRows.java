@@ -58,7 +58,7 @@ public final class NamespaceRows {
     Dentry[] dentries = new Dentry[rows.size()];
     long[] children = new long[dentries.length];
     for (int i = 0; i < dentries.length; i++) {
-      dentries[i] = RowView.parse(rows.get(i).value(), Dentry.parser());
+      dentries[i] = rows.get(i).parse(Dentry.parser());
       children[i] = dentries[i].getChild();
     }
     InodeBatchReader inodes = withInodes ? InodeBatchReader.read(view, fileSystem, children) : null;
@@ -151,10 +151,7 @@ public final class NamespaceRows {
     byte[] prefix = RowKeys.chunks(fileSystem, inode.value());
     byte[] before = first == 0 ? null : RowKeys.chunk(fileSystem, inode.value(), first - 1);
     return view.scan(prefix, before, limit).stream()
-        .map(
-            row ->
-                new IndexedChunk(
-                    RowKeys.chunkIndexOf(row.key()), RowView.parse(row.value(), Chunk.parser())))
+        .map(row -> new IndexedChunk(RowKeys.chunkIndexOf(row.key()), row.parse(Chunk.parser())))
         .toList();
   }
 

@@ -88,7 +88,7 @@ public final class PagedRowScanner {
   }
 
   private static int garbage(RowView.Row row, long slice, ReadReply.Builder reply) {
-    Garbage garbage = RowView.parse(row.value(), Garbage.parser());
+    Garbage garbage = row.parse(Garbage.parser());
     garbage.getSlicesList().stream()
         .filter(each -> slice == 0 || each.getId() == slice)
         .forEach(reply::addSlices);
@@ -96,7 +96,7 @@ public final class PagedRowScanner {
   }
 
   private int chunk(RowView.Row row, ScanChunks scan, ReadReply.Builder reply) {
-    Chunk chunk = RowView.parse(row.value(), Chunk.parser());
+    Chunk chunk = row.parse(Chunk.parser());
     if (matches(chunk, scan)) {
       long inode = RowKeys.inodeOf(row.key());
       int index = RowKeys.chunkIndexOf(row.key());
@@ -150,7 +150,7 @@ public final class PagedRowScanner {
         NAMES_MAX,
         reply,
         row -> {
-          long child = RowView.parse(row.value(), Dentry.parser()).getChild();
+          long child = row.parse(Dentry.parser()).getChild();
           if (wanted.contains(child)) {
             reply.addFoundNames(
                 FoundName.newBuilder()

@@ -15,8 +15,11 @@ public final class ProtobufFieldReader {
    * @param field the number of an unsigned integer field
    */
   public static long of(ByteString message, int field) {
+    return of(message.newCodedInput(), field);
+  }
+
+  static long of(CodedInputStream fields, int field) {
     try {
-      CodedInputStream fields = message.newCodedInput();
       for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
         if (WireFormat.getTagFieldNumber(tag) == field) {
           return fields.readUInt64();

@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.state;
 
 import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.WireFormat;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -10,7 +9,6 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RequestId;
 import io.curvefs.proto.SlotReply;
 import io.curvefs.proto.Timestamp;
-import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -54,32 +52,16 @@ public final class ReplyCache {
     if (stored == null) {
       return null;
     }
-    long last = sequence(stored);
+    // Reads only the sequence number, because the outcome is large and rarely needed.
+    long last =
+        ProtobufFieldReader.of(
+            CodedInputStream.newInstance(stored), SlotReply.SEQUENCE_FIELD_NUMBER);
     if (last == request.getSequence()) {
       return RowView.parse(stored, SlotReply.parser()).getOutcome().toBuilder()
           .setKind(Outcome.Kind.REPEATED)
           .build();
     }
     return request.getSequence() < last ? outcome(Outcome.Kind.MISORDERED) : null;
-  }
-
-  /**
-   * Reads only the sequence number of a {@link SlotReply}, whose outcome is large and rarely
-   * needed.
-   */
-  private static long sequence(byte[] stored) {
-    CodedInputStream fields = CodedInputStream.newInstance(stored);
-    try {
-      for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
-        if (WireFormat.getTagFieldNumber(tag) == SlotReply.SEQUENCE_FIELD_NUMBER) {
-          return fields.readUInt64();
-        }
-        fields.skipField(tag);
-      }
-      return 0;
-    } catch (IOException e) {
-      throw new IllegalStateException("a stored row is damaged", e);
-    }
   }
 
   static void store(WriteSet rows, RequestId request, Outcome outcome) {

@@ -90,7 +90,7 @@ public final class SharedSliceIndex {
       List<RowView.Row> some = rows.scan(prefix, after, limit);
       for (RowView.Row row : some) {
         if (rows.get(RowKeys.inode(fileSystem, RowKeys.inodeOfSharedSlice(row.key()))) != null) {
-          used |= RowView.parse(row.value(), Slice.parser()).getBlocks() & slice.getBlocks();
+          used |= row.parse(Slice.parser()).getBlocks() & slice.getBlocks();
         }
         if (used == slice.getBlocks()) {
           return used;

@@ -3,7 +3,6 @@ package io.curvefs.metaserver.state;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
-import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.HeldBlockGroup;
@@ -13,11 +12,8 @@ import io.curvefs.proto.SpaceCheck;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.allocator.Bitmap;
-import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Checks the consistency of one file system's volume space rows: every set bit has exactly one
@@ -25,7 +21,6 @@ import org.jspecify.annotations.Nullable;
  * change during the check. Uses 8 KiB for each block group that is neither full nor empty.
  */
 public final class SpaceAudit {
-  private static final int ROWS_PER_SCAN = 1000;
   private static final int PROBLEMS_MAX = 100;
 
   private final RowView view;
@@ -72,7 +67,7 @@ public final class SpaceAudit {
     }
     countFiles();
     checkEmptyFiles();
-    forEachRow(
+    view.forEachRow(
         RowKeys.reservations(fileSystem),
         row -> {
           BlockRange range = VolumeSpaceRows.blocksOf(row);
@@ -91,7 +86,7 @@ public final class SpaceAudit {
                 tally.away += group == 0 ? 0 : blocks;
               });
         });
-    forEachRow(
+    view.forEachRow(
         RowKeys.quarantine(fileSystem),
         row -> {
           BlockRange range = VolumeSpaceRows.blocksOf(row);
@@ -137,18 +132,6 @@ public final class SpaceAudit {
     return range.count() * range.address() + (long) range.count() * (range.count() - 1) / 2;
   }
 
-  private void forEachRow(byte[] prefix, Consumer<Row> action) {
-    byte @Nullable [] last = null;
-    List<Row> some;
-    do {
-      some = view.scan(prefix, last, ROWS_PER_SCAN);
-      for (Row row : some) {
-        action.accept(row);
-        last = row.key();
-      }
-    } while (some.size() == ROWS_PER_SCAN);
-  }
-
   /** The running block count of one file, accumulated over its chunks. */
   private static final class FileBlockCount {
     long inode;
@@ -158,10 +141,10 @@ public final class SpaceAudit {
 
   private void countFiles() {
     FileBlockCount file = new FileBlockCount();
-    forEachRow(
+    view.forEachRow(
         RowKeys.chunks(fileSystem),
         row -> {
-          Chunk chunk = RowView.parse(row.value(), Chunk.parser());
+          Chunk chunk = row.parse(Chunk.parser());
           if (chunk.getBlocksCount() == 0) {
             return;
           }
@@ -204,10 +187,10 @@ public final class SpaceAudit {
   }
 
   private void checkEmptyFiles() {
-    forEachRow(
+    view.forEachRow(
         RowKeys.inodes(fileSystem),
         row -> {
-          Inode inode = RowView.parse(row.value(), Inode.parser());
+          Inode inode = row.parse(Inode.parser());
           if (inode.getAllocated() != 0
               && namespace.chunkRows(new InodeId(inode.getId()), 0, 1).isEmpty()) {
             problem(
@@ -257,7 +240,7 @@ public final class SpaceAudit {
   }
 
   private void checkUnknownSegments() {
-    forEachRow(
+    view.forEachRow(
         RowKeys.bitmaps(fileSystem),
         row -> {
           long address = RowKeys.addressOf(row.key());

@@ -38,8 +38,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome hold(HoldBlockGroups hold) throws StalePlanException {
-    VolumeSpaceTable space = table(hold.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(hold.getFileSystem());
     for (BlockGroup group : hold.getGroupsList()) {
       space.hold(group);
     }
@@ -47,8 +46,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome drop(DropBlockGroups drop) throws StalePlanException {
-    VolumeSpaceTable space = table(drop.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(drop.getFileSystem());
     for (long address : drop.getAddressesList()) {
       space.drop(address);
     }
@@ -56,8 +54,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome lend(LendBlocks lend) throws StalePlanException {
-    VolumeSpaceTable space = table(lend.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(lend.getFileSystem());
     for (BlockRange range : BlockRangeProtoConverter.of(lend.getRangesList())) {
       space.lend(lend.getBorrower(), range);
     }
@@ -68,8 +65,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome borrow(BorrowBlocks borrow) throws StalePlanException {
-    VolumeSpaceTable space = table(borrow.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(borrow.getFileSystem());
     for (BlockGroup group : borrow.getGroupsList()) {
       space.holdBorrowed(group, borrow.getLender(), borrow.getNumber());
     }
@@ -80,8 +76,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome returnBorrowed(ReturnBorrowed back) throws StalePlanException {
-    VolumeSpaceTable space = table(back.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(back.getFileSystem());
     for (BlockRange range : BlockRangeProtoConverter.of(back.getRangesList())) {
       space.returnBorrowed(range);
     }
@@ -89,8 +84,7 @@ final class SpaceEntryApplier {
   }
 
   Outcome endLoans(EndLoans end) throws StalePlanException {
-    VolumeSpaceTable space = table(end.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(end.getFileSystem());
     for (BlockRange range : BlockRangeProtoConverter.of(end.getRangesList())) {
       space.endLoan(end.getBorrower(), range, end.getNumberMax());
     }
@@ -128,8 +122,7 @@ final class SpaceEntryApplier {
 
   /** Frees quarantined blocks. Skips missing rows, which were already released. */
   Outcome release(ReleaseQuarantine release) throws StalePlanException {
-    VolumeSpaceTable space = table(release.getFileSystem());
-    space.requireFileSystem();
+    VolumeSpaceTable space = requireTable(release.getFileSystem());
     for (ByteString key : release.getKeysList()) {
       space.release(key.toByteArray());
     }
@@ -154,6 +147,12 @@ final class SpaceEntryApplier {
 
   private boolean isHere(byte[] key) {
     return new VolumeSpaceRows(rows, RowKeys.fileSystemOf(key)).isFileSystemHere();
+  }
+
+  private VolumeSpaceTable requireTable(int fileSystem) throws StalePlanException {
+    VolumeSpaceTable space = table(fileSystem);
+    space.requireFileSystem();
+    return space;
   }
 
   private VolumeSpaceTable table(int fileSystem) {

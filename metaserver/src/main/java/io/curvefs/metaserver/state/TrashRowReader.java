@@ -40,8 +40,7 @@ public final class TrashRowReader {
   public long bytes(String poolSet) {
     long bytes = 0;
     for (Row row : view.scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
-      for (TrashedBytes some :
-          RowView.parse(row.value(), Partition.parser()).getTrashedBytesList()) {
+      for (TrashedBytes some : row.parse(Partition.parser()).getTrashedBytesList()) {
         bytes += some.getPoolSet().equals(poolSet) ? some.getBytes() : 0;
       }
     }

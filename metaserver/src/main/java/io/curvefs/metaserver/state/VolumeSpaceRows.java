@@ -18,7 +18,6 @@ import org.jspecify.annotations.Nullable;
  * underlying view.
  */
 public final class VolumeSpaceRows {
-  private static final int ROWS_PER_SCAN = 1000;
 
   private final RowView view;
   private final int fileSystem;
@@ -59,7 +58,6 @@ public final class VolumeSpaceRows {
       return (long) group.getBlocks() - group.getAway();
     }
 
-    /** Number of blocks reserved by sessions. */
     public long sessionBlocks() {
       return (long) group.getReserved() - group.getAway();
     }
@@ -117,8 +115,7 @@ public final class VolumeSpaceRows {
   }
 
   private static HeldBlockGroupRow held(Row row) {
-    return new HeldBlockGroupRow(
-        RowKeys.addressOf(row.key()), RowView.parse(row.value(), HeldBlockGroup.parser()));
+    return new HeldBlockGroupRow(RowKeys.addressOf(row.key()), row.parse(HeldBlockGroup.parser()));
   }
 
   /** All block groups that a group holds of any file system. */
@@ -128,15 +125,7 @@ public final class VolumeSpaceRows {
 
   private static List<HeldBlockGroupRow> heldBlockGroups(RowView view, byte[] prefix) {
     List<HeldBlockGroupRow> held = new ArrayList<>();
-    byte @Nullable [] last = null;
-    List<Row> some;
-    do {
-      some = view.scan(prefix, last, ROWS_PER_SCAN);
-      for (Row row : some) {
-        held.add(held(row));
-        last = row.key();
-      }
-    } while (some.size() == ROWS_PER_SCAN);
+    view.forEachRow(prefix, row -> held.add(held(row)));
     return held;
   }
 
@@ -183,7 +172,6 @@ public final class VolumeSpaceRows {
     return (int) (part.address() & Bitmap.SEGMENT_BITS - 1);
   }
 
-  /** Whether all blocks are reserved by the session. */
   public boolean isReserved(int session, BlockRange range) {
     long at = range.address();
     long end = at + range.count();
@@ -241,23 +229,18 @@ public final class VolumeSpaceRows {
    * address.
    */
   public LentBlocks lentTo(int raftGroup) {
-    byte[] prefix = RowKeys.reservations(fileSystem, holder(raftGroup));
     List<BlockRange> lent = new ArrayList<>();
-    long lastNumber = 0;
-    byte @Nullable [] last = null;
-    List<Row> some;
-    do {
-      some = view.scan(prefix, last, ROWS_PER_SCAN);
-      for (Row row : some) {
-        BlockRange range = blocksOf(row);
-        if (isOwn(range)) {
-          lent.add(range);
-          lastNumber = Math.max(lastNumber, numberOf(row.value()));
-        }
-        last = row.key();
-      }
-    } while (some.size() == ROWS_PER_SCAN);
-    return new LentBlocks(lent, lastNumber);
+    long[] lastNumber = {0};
+    view.forEachRow(
+        RowKeys.reservations(fileSystem, holder(raftGroup)),
+        row -> {
+          BlockRange range = blocksOf(row);
+          if (isOwn(range)) {
+            lent.add(range);
+            lastNumber[0] = Math.max(lastNumber[0], numberOf(row.value()));
+          }
+        });
+    return new LentBlocks(lent, lastNumber[0]);
   }
 
   /**
@@ -302,7 +285,6 @@ public final class VolumeSpaceRows {
 
   /** Returns the range of a reservation row or a quarantine row. */
   public static BlockRange blocksOf(Row row) {
-    return new BlockRange(
-        RowKeys.addressOf(row.key()), RowView.parse(row.value(), BlockCount.parser()).getCount());
+    return new BlockRange(RowKeys.addressOf(row.key()), row.parse(BlockCount.parser()).getCount());
   }
 }

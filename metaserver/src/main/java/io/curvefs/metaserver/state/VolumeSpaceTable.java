@@ -24,7 +24,6 @@ import org.jspecify.annotations.Nullable;
  * in their chunks, so code that removes a block from a chunk must quarantine it in the same entry.
  */
 final class VolumeSpaceTable {
-  private static final int ROWS_PER_SCAN = 1000;
 
   private final WriteSet rows;
   private final int fileSystem;
@@ -160,16 +159,12 @@ final class VolumeSpaceTable {
   void expire(int session) {
     byte[] prefix = RowKeys.reservations(fileSystem, session);
     List<BlockRange> reserved = new ArrayList<>();
-    byte @Nullable [] last = null;
-    List<Row> some;
-    do {
-      some = rows.scan(prefix, last, ROWS_PER_SCAN);
-      for (Row row : some) {
-        reserved.add(VolumeSpaceRows.blocksOf(row));
-        rows.delete(row.key());
-        last = row.key();
-      }
-    } while (some.size() == ROWS_PER_SCAN);
+    rows.forEachRow(
+        prefix,
+        row -> {
+          reserved.add(VolumeSpaceRows.blocksOf(row));
+          rows.delete(row.key());
+        });
     for (BlockRange range : reserved) {
       count(range, (group, blocks) -> countReserved(group, session, -blocks));
     }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.store;
 
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -71,7 +72,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       Path directory, SharedRocksDbMemory resources, Consumer<String> onDamage) throws IOException {
     Files.createDirectories(directory);
     if (!Files.exists(directory.resolve(CURRENT))) {
-      MetaserverLocalFiles.deleteFiles(directory);
+      LocalFiles.deleteFiles(directory);
     }
     Options options = resources.options();
     return new ReplicaRowStore(directory, resources, options, openDb(directory, options), onDamage);
@@ -374,9 +375,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     } finally {
       handleLock.readLock().unlock();
     }
-    return MetaserverLocalFiles.list(target).stream()
-        .map(file -> file.getFileName().toString())
-        .toList();
+    return LocalFiles.list(target).stream().map(file -> file.getFileName().toString()).toList();
   }
 
   /**
@@ -389,18 +388,18 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try {
       closeDb();
       Files.deleteIfExists(directory.resolve(CURRENT));
-      MetaserverLocalFiles.force(directory);
-      MetaserverLocalFiles.deleteFiles(directory);
-      for (Path file : MetaserverLocalFiles.list(checkpoint)) {
+      LocalFiles.force(directory);
+      LocalFiles.deleteFiles(directory);
+      for (Path file : LocalFiles.list(checkpoint)) {
         if (!file.endsWith(CURRENT)) {
           linkOrCopy(file, directory.resolve(file.getFileName()));
         }
       }
       Path current = directory.resolve(CURRENT + ".new");
       linkOrCopy(checkpoint.resolve(CURRENT), current);
-      MetaserverLocalFiles.force(directory);
+      LocalFiles.force(directory);
       Files.move(current, directory.resolve(CURRENT), StandardCopyOption.ATOMIC_MOVE);
-      MetaserverLocalFiles.force(directory);
+      LocalFiles.force(directory);
       options = resources.options();
       db = openDb(directory, options);
     } finally {
@@ -418,7 +417,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     } else {
       Files.copy(file, target);
     }
-    MetaserverLocalFiles.force(target);
+    LocalFiles.force(target);
   }
 
   private void closeDb() {

@@ -67,7 +67,6 @@ final class RowCache {
     }
   }
 
-  /** Invalidates all rows of a store. */
   void removeAll(Object store) {
     for (int i = 0; i < slots.length(); i++) {
       CachedRow found = slots.get(i);

@@ -4,10 +4,14 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Rows, ordered by key as unsigned bytes. */
 public interface RowView {
+  /** Page size of {@link #forEachRow}. */
+  int ROWS_PER_PAGE = 1000;
+
   /** The value of a key, or null. The caller may keep it. */
   byte @Nullable [] get(byte[] key);
 
@@ -25,6 +29,19 @@ public interface RowView {
    */
   List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit);
 
+  /** Visits all rows with a prefix in key order. The action may change or delete its row. */
+  default void forEachRow(byte[] prefix, Consumer<Row> action) {
+    byte @Nullable [] last = null;
+    List<Row> page;
+    do {
+      page = scan(prefix, last, ROWS_PER_PAGE);
+      for (Row row : page) {
+        action.accept(row);
+        last = row.key();
+      }
+    } while (page.size() == ROWS_PER_PAGE);
+  }
+
   /**
    * Returns the row with the greatest key below the given key among those with the prefix, or null.
    */
@@ -41,5 +58,9 @@ public interface RowView {
 
   /** One row. The arrays belong to the caller. */
   @SuppressWarnings("ArrayRecordComponent") // never compared
-  record Row(byte[] key, byte[] value) {}
+  record Row(byte[] key, byte[] value) {
+    public <T extends MessageLite> T parse(Parser<T> parser) {
+      return RowView.parse(value, parser);
+    }
+  }
 }

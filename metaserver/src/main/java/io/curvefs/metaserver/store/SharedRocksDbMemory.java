@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.store;
 
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -60,7 +61,7 @@ public final class SharedRocksDbMemory implements AutoCloseable {
       try {
         NativeLibraryLoader.getInstance().loadLibrary(unpacked.toString());
       } finally {
-        MetaserverLocalFiles.deleteTree(unpacked);
+        LocalFiles.deleteTree(unpacked);
       }
     } catch (IOException e) {
       throw new UncheckedIOException(

@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HoldBlockGroups;
@@ -69,39 +70,34 @@ public final class BlockGroupAcquirer {
    *
    * @param blocks the number of blocks needed
    */
-  public CompletableFuture<SpaceBorrower.BorrowResult> acquire(
+  public CompletableFuture<BorrowResult> acquire(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, int blocks) {
     return acquireBlockGroups(group, leadership, pool, blocks)
         .thenCompose(
             supplied ->
-                supplied == SpaceBorrower.BorrowResult.SOME
+                supplied == BorrowResult.SOME
                     ? CompletableFuture.completedFuture(supplied)
                     : loans.borrow(group, leadership, pool, blocks))
         .thenCompose(
             supplied -> {
-              if (supplied == SpaceBorrower.BorrowResult.SOME
-                  || supplied == SpaceBorrower.BorrowResult.SOON) {
+              if (supplied == BorrowResult.SOME || supplied == BorrowResult.SOON) {
                 return CompletableFuture.completedFuture(supplied);
               }
               // Opens any newly added volumes, and returns whether the set of reachable volumes
               // changed.
               requesterFor(group, leadership, pool).invalidate();
               return acquireBlockGroups(group, leadership, pool, blocks)
-                  .thenApply(
-                      received ->
-                          received == SpaceBorrower.BorrowResult.SOME ? received : supplied);
+                  .thenApply(received -> received == BorrowResult.SOME ? received : supplied);
             });
   }
 
   /** Like {@link #acquire}, but only queries the coordinator and does not borrow. */
-  public CompletableFuture<SpaceBorrower.BorrowResult> acquireBlockGroups(
+  public CompletableFuture<BorrowResult> acquireBlockGroups(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, int blocks) {
     int needed = (blocks + VolumeLayout.GROUP_BLOCKS - 1) / VolumeLayout.GROUP_BLOCKS;
     return requesterFor(group, leadership, pool)
         .request(needed)
-        .thenApply(
-            received ->
-                received ? SpaceBorrower.BorrowResult.SOME : SpaceBorrower.BorrowResult.NONE);
+        .thenApply(received -> received ? BorrowResult.SOME : BorrowResult.NONE);
   }
 
   /** Acquires block groups in the background if few blocks are left. */

@@ -7,6 +7,7 @@ import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
@@ -32,7 +33,7 @@ public final class ReclaimableSpaceChecker {
   private final VolumePool pool;
 
   /** Block groups of the pool. */
-  private final List<VolumeSpaceRows.HeldBlockGroupRow> held;
+  private final List<HeldBlockGroupRow> held;
 
   private final VolumeFileSearch blocks;
 
@@ -60,7 +61,7 @@ public final class ReclaimableSpaceChecker {
                             && pool.volumes().includes(one.volume()))
                 .toList();
     Set<VolumeNumber> volumes =
-        held.stream().map(VolumeSpaceRows.HeldBlockGroupRow::volume).collect(Collectors.toSet());
+        held.stream().map(HeldBlockGroupRow::volume).collect(Collectors.toSet());
     NamespaceRows files = new NamespaceRows(rows, pool.fileSystem());
     this.blocks = new VolumeFileSearch(files, volumes::contains, EXTENTS_MAX);
     this.blocksInTrash = new VolumeFileSearch(files, volumes::contains, EXTENTS_MAX);
@@ -103,7 +104,7 @@ public final class ReclaimableSpaceChecker {
    */
   private boolean isRemovalPrepared() {
     return rows.scan(RowKeys.prepared(), null, PREPARED_MAX).stream()
-        .map(row -> RowView.parse(row.value(), PreparedTransaction.parser()))
+        .map(row -> row.parse(PreparedTransaction.parser()))
         .filter(part -> part.getFileSystem() == pool.fileSystem())
         .flatMap(part -> part.getEffectsList().stream())
         .filter(effect -> effect.getChangeLinks().getDelta() < 0)

@@ -5,7 +5,6 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.FinishTransaction;
@@ -144,7 +143,7 @@ public final class TransactionFinisher {
    */
   public void resume(MetadataRaftGroup group, LeaderState leadership) {
     for (Row row : group.rows().scan(RowKeys.decisions(), null, ROWS_PER_ROUND)) {
-      Decision decision = RowView.parse(row.value(), Decision.parser());
+      Decision decision = row.parse(Decision.parser());
       finish(
           group,
           leadership,

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.metaserver.node.DataDirectory;
-import io.curvefs.metaserver.store.MetaserverLocalFiles;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloReply;
@@ -13,6 +12,7 @@ import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.ListTokensRequest;
 import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -84,7 +84,7 @@ class ClusterKeyBootstrapTest {
       }
 
       servers.stop(2);
-      MetaserverLocalFiles.deleteTree(servers.data(2));
+      LocalFiles.deleteTree(servers.data(2));
       Path kept = Files.move(servers.tokenFile(2), directory.resolve("kept"));
       assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin token");
       Files.move(kept, servers.tokenFile(2));

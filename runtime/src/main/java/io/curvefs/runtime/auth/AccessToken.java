@@ -5,10 +5,10 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.SignedGrant;
 import io.curvefs.proto.TokenContent;
+import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
 import java.util.Base64;
 import java.util.random.RandomGenerator;
-import java.util.zip.CRC32C;
 
 /**
  * A credential string that identifies a cluster and proves the holder's permissions to it. The
@@ -41,9 +41,7 @@ public record AccessToken(TokenContent content) {
   }
 
   private static int checksum(byte[] bytes, int length) {
-    CRC32C sum = new CRC32C();
-    sum.update(bytes, 0, length);
-    return (int) sum.getValue();
+    return Checksums.crc32c(ByteBuffer.wrap(bytes, 0, length));
   }
 
   /** Returns the token string, which is secret. */

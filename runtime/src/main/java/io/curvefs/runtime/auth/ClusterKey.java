@@ -6,6 +6,7 @@ import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.SignedGrant;
 import io.curvefs.proto.TokenContent;
+import io.curvefs.runtime.io.Checksums;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
@@ -56,12 +57,7 @@ public record ClusterKey(KeyMaterial material) {
   }
 
   static ByteString fingerprint(byte[] certificate) {
-    try {
-      return ByteString.copyFrom(
-          MessageDigest.getInstance("SHA-256").digest(certificate), 0, SHORT_BYTES);
-    } catch (GeneralSecurityException e) {
-      throw new IllegalStateException("every Java has SHA-256", e);
-    }
+    return ByteString.copyFrom(Checksums.sha256(certificate), 0, SHORT_BYTES);
   }
 
   /**

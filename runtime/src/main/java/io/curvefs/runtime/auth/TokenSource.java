@@ -1,5 +1,6 @@
 package io.curvefs.runtime.auth;
 
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
@@ -9,7 +10,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -191,7 +191,7 @@ public sealed interface TokenSource {
           FileChannel.open(
               file,
               Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND),
-              PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+              LocalFiles.OWNER_ONLY_FILE)) {
         String lines =
             (out.size() == 0 ? "" : "\n")
                 + "# "

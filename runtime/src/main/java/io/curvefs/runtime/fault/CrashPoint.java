@@ -98,10 +98,6 @@ public enum CrashPoint {
     this.role = role;
   }
 
-  public ProcessRole role() {
-    return role;
-  }
-
   /** All points that processes of this kind pass. */
   public static List<CrashPoint> of(ProcessRole role) {
     return Arrays.stream(values()).filter(point -> point.role == role).toList();

@@ -29,7 +29,6 @@ public final class Errno {
     return LastError.getLastError(RUNTIME);
   }
 
-  /** Returns the description of an errno. */
   public static String text(int errno) {
     return LibC.INSTANCE.strerror(errno);
   }

@@ -38,7 +38,6 @@ public final class NativeMemory {
     IO.copyMemory(from, to, bytes);
   }
 
-  /** Reads one byte. */
   public static byte getByte(long address) {
     return IO.getByte(address);
   }
@@ -73,7 +72,6 @@ public final class NativeMemory {
     IO.putLong(address, value);
   }
 
-  /** Writes a double. */
   public static void putDouble(long address, double value) {
     IO.putDouble(address, value);
   }

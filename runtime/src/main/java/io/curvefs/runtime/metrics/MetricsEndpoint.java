@@ -96,7 +96,6 @@ public final class MetricsEndpoint implements AutoCloseable {
     exchange.getResponseBody().write(body);
   }
 
-  /** Returns the address that the endpoint listens on. */
   public HostPort address() {
     return address;
   }

@@ -23,7 +23,6 @@ public final class ProcessLabels {
 
   private ProcessLabels() {}
 
-  /** Labels a registry as belonging to a mount. */
   public static void registerMount(MeterRegistry registry, String fileSystem, String mountPoint) {
     register(registry, "file_system", fileSystem, "mount_point", mountPoint);
   }

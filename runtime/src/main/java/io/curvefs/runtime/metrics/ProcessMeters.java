@@ -18,7 +18,6 @@ public final class ProcessMeters {
 
   private ProcessMeters() {}
 
-  /** Adds the meters of this process to a registry. */
   public static void register(MeterRegistry registry) {
     OperatingSystemMXBean system =
         (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();

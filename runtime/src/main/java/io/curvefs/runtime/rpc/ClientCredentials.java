@@ -193,7 +193,6 @@ public final class ClientCredentials {
     cluster = fingerprint;
   }
 
-  /** Returns the error for a failed TLS handshake. */
   ErrorCodeException handshakeFailedError(HostPort server) {
     if (isBoundToCluster()) { // a handshake succeeded earlier, so the token is not the cause
       return new ErrorCodeException(

@@ -1,6 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import io.curvefs.proto.RefusalMessage;
+import io.curvefs.runtime.rpc.RpcFrame.MethodAuthorizer;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelDuplexHandler;
@@ -18,9 +19,9 @@ final class FrameCodec extends ChannelDuplexHandler {
    */
   private static final int FLUSHES_CONSOLIDATED = 256;
 
-  private final RpcFrame.MethodAuthorizer authorizer;
+  private final MethodAuthorizer authorizer;
 
-  private FrameCodec(RpcFrame.MethodAuthorizer authorizer) {
+  private FrameCodec(MethodAuthorizer authorizer) {
     this.authorizer = authorizer;
   }
 
@@ -28,7 +29,7 @@ final class FrameCodec extends ChannelDuplexHandler {
     install(channel, method -> {});
   }
 
-  static void install(Channel channel, RpcFrame.MethodAuthorizer authorizer) {
+  static void install(Channel channel, MethodAuthorizer authorizer) {
     channel.config().setOption(ChannelOption.TCP_NODELAY, true);
     channel
         .pipeline()

@@ -57,7 +57,6 @@ public final class RpcErrors {
     return CompletableFuture.failedFuture(new StacklessCompletionException(failure));
   }
 
-  /** Returns a future that has failed with the given error code. */
   public static <T> CompletableFuture<T> failedWith(ErrorCode refusal, String detail) {
     return CompletableFuture.failedFuture(new ErrorCodeException(refusal, detail));
   }

@@ -2,6 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
@@ -87,7 +88,6 @@ public final class RpcServer implements AutoCloseable {
     }
   }
 
-  /** The port it listens on. */
   public int port() {
     return ((InetSocketAddress) listening.localAddress()).getPort();
   }
@@ -101,9 +101,9 @@ public final class RpcServer implements AutoCloseable {
 
   /** Dispatches the requests of one connection. */
   private static final class RequestDispatcher extends SimpleChannelInboundHandler<RpcFrame> {
-    private ConnectionAcceptor.ConnectionHandler handler;
+    private ConnectionHandler handler;
 
-    RequestDispatcher(ConnectionAcceptor.ConnectionHandler handler) {
+    RequestDispatcher(ConnectionHandler handler) {
       this.handler = handler;
     }
 

@@ -50,7 +50,6 @@ public record DeviceOptions(
     return timeout.multipliedBy(FLUSH_FACTOR);
   }
 
-  /** Returns a copy with a different timeout. */
   public DeviceOptions withTimeout(Duration newTimeout) {
     return new DeviceOptions(newTimeout, connectionsMax, verifier, leaseNanos, unused, discards);
   }
@@ -75,7 +74,6 @@ public record DeviceOptions(
     return new DeviceOptions(timeout, connectionsMax, verifier, leaseNanos, true, discards);
   }
 
-  /** Returns a copy with discards disabled. */
   public DeviceOptions withoutDiscards() {
     return new DeviceOptions(
         timeout, connectionsMax, verifier, leaseNanos, unused, /* discards= */ false);

@@ -6,7 +6,6 @@ import java.io.IOException;
 public final class LostWritesException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Creates the exception for the named device. */
   public LostWritesException(String device) {
     super(
         device

@@ -54,7 +54,6 @@ public record VolumeHeader(
     }
   }
 
-  /** Returns the identity of the volume. */
   public VolumeIdentity identity() {
     return new VolumeIdentity(fileSystem, number, volume);
   }
@@ -73,7 +72,6 @@ public record VolumeHeader(
         generation + 1);
   }
 
-  /** Returns a copy with a different generation. */
   VolumeHeader withGeneration(long other) {
     return new VolumeHeader(
         fileSystem, number, volume, blockBytes, groupBlocks, deviceBytes, poolSet, created, other);

@@ -1,11 +1,11 @@
 package io.curvefs.space.format;
 
+import io.curvefs.runtime.io.Checksums;
 import io.curvefs.space.device.BlockDevice;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.UUID;
-import java.util.zip.CRC32C;
 
 /**
  * The bytes of a header: one block, big-endian.
@@ -133,8 +133,6 @@ final class VolumeHeaderCodec {
   }
 
   private static int checksum(ByteBuffer bytes) {
-    CRC32C checksum = new CRC32C();
-    checksum.update(bytes.duplicate().position(0).limit(CHECKSUM_AT));
-    return (int) checksum.getValue();
+    return Checksums.crc32c(bytes.duplicate().position(0).limit(CHECKSUM_AT));
   }
 }

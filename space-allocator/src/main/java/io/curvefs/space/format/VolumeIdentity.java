@@ -11,7 +11,6 @@ import java.util.UUID;
  */
 public record VolumeIdentity(UUID fileSystem, int number, UUID volume) {
 
-  /** Describes the volume for messages. */
   @Override
   public String toString() {
     return "volume " + number + " (" + volume + ") of file system " + fileSystem;

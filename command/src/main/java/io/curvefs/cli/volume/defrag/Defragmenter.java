@@ -1,7 +1,9 @@
 package io.curvefs.cli.volume.defrag;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.volume.defrag.DefragResult.DefragOutcome;
 import io.curvefs.client.file.volume.FileDefragmenter;
+import io.curvefs.client.file.volume.FileDefragmenter.ChunkMoveResult;
 import io.curvefs.client.file.volume.VolumeDefragmenter;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
@@ -182,7 +184,7 @@ public final class Defragmenter {
       FileDefragmenter file = mover.file(inode);
       String left = "";
       for (int chunk : layout.fragmented()) {
-        FileDefragmenter.ChunkMoveResult moved = file.move(chunk, listener::copied);
+        ChunkMoveResult moved = file.move(chunk, listener::copied);
         String reason = reason(moved);
         left = reason.isEmpty() ? left : reason;
         if (!shouldContinue(moved)) {
@@ -190,17 +192,14 @@ public final class Defragmenter {
         }
       }
       return new DefragResult(
-          text(path),
-          left.isEmpty() ? DefragResult.DefragOutcome.MOVED : DefragResult.DefragOutcome.SKIPPED,
-          left);
+          text(path), left.isEmpty() ? DefragOutcome.MOVED : DefragOutcome.SKIPPED, left);
     }
 
     @Override
     void failed(ByteString path, IOException reason) throws IOException {
 
       String message = String.valueOf(reason.getMessage()).replace('\n', ' ');
-      listener.fileFinished(
-          new DefragResult(text(path), DefragResult.DefragOutcome.FAILED, message));
+      listener.fileFinished(new DefragResult(text(path), DefragOutcome.FAILED, message));
       if (++failures == FAILURES_MAX) {
         throw new IOException(
             failures + " files failed in a row, giving up; the last error: " + message, reason);
@@ -209,7 +208,7 @@ public final class Defragmenter {
   }
 
   /** Returns whether the file's remaining chunks are worth trying. */
-  private static boolean shouldContinue(FileDefragmenter.ChunkMoveResult moved) {
+  private static boolean shouldContinue(ChunkMoveResult moved) {
     return switch (moved) {
       case DONE, WHOLE, NO_ROOM, ROOM_RESTS -> true;
       case OPEN, CHANGED, GONE -> false;
@@ -217,7 +216,7 @@ public final class Defragmenter {
   }
 
   /** Returns why a chunk was skipped; empty if it was not. */
-  private static String reason(FileDefragmenter.ChunkMoveResult moved) {
+  private static String reason(ChunkMoveResult moved) {
     return switch (moved) {
       case DONE, WHOLE -> "";
       case OPEN -> "it is open, or was a moment ago";
@@ -229,6 +228,6 @@ public final class Defragmenter {
   }
 
   private static String text(ByteString path) {
-    return FileNameCodec.of(path.toByteArray()).replace("\n", "\\n");
+    return FileNameCodec.of(path).replace("\n", "\\n");
   }
 }

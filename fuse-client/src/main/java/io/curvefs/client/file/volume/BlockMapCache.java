@@ -299,7 +299,6 @@ final class BlockMapCache {
     }
   }
 
-  /** Invalidates all cached mappings. */
   synchronized void invalidate() {
     invalidations++;
     invalidatedAt = nanoTime.getAsLong();

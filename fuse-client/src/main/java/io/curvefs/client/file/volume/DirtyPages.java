@@ -3,6 +3,7 @@ package io.curvefs.client.file.volume;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -93,7 +94,7 @@ final class DirtyPages {
         (number, page) -> {
           DirtyPage older = pages.putIfAbsent(number, page);
           if (older != null) {
-            for (DirtyRanges.DirtyRange range : page.written.all()) {
+            for (DirtyRange range : page.written.all()) {
               older.bytes.put(range.from(), page.bytes, range.from(), range.length());
               older.written.add(range.from(), range.to());
             }
@@ -137,7 +138,7 @@ final class DirtyPages {
       List<CopiedRange> into) {
     int from = (int) Math.max(0, Math.min(piece.capacity(), offset - begin));
     int to = (int) Math.max(0, Math.min(piece.capacity(), offset + length - begin));
-    for (DirtyRanges.DirtyRange range : written.within(from, to)) {
+    for (DirtyRange range : written.within(from, to)) {
       byte[] bytes = new byte[range.length()];
       piece.get(range.from(), bytes);
       into.add(new CopiedRange(begin + range.from(), bytes));
@@ -193,12 +194,12 @@ final class DirtyPages {
     if (pageOf(block).isWhole()) {
       return true;
     }
-    List<DirtyRanges.DirtyRange> written = dirtyRangesOf(block);
+    List<DirtyRange> written = dirtyRangesOf(block);
     return written.size() == 1 && written.get(0).length() == BLOCK;
   }
 
   /** Returns the dirty ranges of a block, relative to the start of its page. */
-  List<DirtyRanges.DirtyRange> dirtyRangesOf(long block) {
+  List<DirtyRange> dirtyRangesOf(long block) {
     int begin = withinPage(block);
     return pageOf(block).written.within(begin, begin + BLOCK);
   }
@@ -221,7 +222,7 @@ final class DirtyPages {
     ByteBuffer page = pageOf(block).bytes;
     int begin = withinPage(block);
     int at = begin;
-    for (DirtyRanges.DirtyRange range : dirtyRangesOf(block)) {
+    for (DirtyRange range : dirtyRangesOf(block)) {
       page.put(at, before, at - begin, range.from() - at);
       at = range.to();
     }

@@ -1,5 +1,7 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
+import io.curvefs.client.file.volume.VolumeMetadataClient.BlockGrant;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -106,8 +108,7 @@ public final class FileDefragmenter {
       return ChunkMoveResult.WHOLE;
     }
     long afterAddress = chunk == 0 ? BlockRun.HOLE : runs.at(begin - 1).address();
-    VolumeMetadataClient.BlockGrant granted =
-        reserve((int) pieces.blocks(), (int) pieces.count(), afterAddress);
+    BlockGrant granted = reserve((int) pieces.blocks(), (int) pieces.count(), afterAddress);
     boolean done = false;
     try {
       List<BlockRun> moved = mapOnto(now, granted.ranges());
@@ -133,8 +134,7 @@ public final class FileDefragmenter {
    * Reserves one contiguous range or, failing that, at most half as many ranges as the chunk has
    * now.
    */
-  private VolumeMetadataClient.BlockGrant reserve(int blocks, int pieces, long afterAddress)
-      throws ErrorCodeException {
+  private BlockGrant reserve(int blocks, int pieces, long afterAddress) throws ErrorCodeException {
     try {
       return mover.meta.reserveToMove(inode, blocks, 1, afterAddress);
     } catch (ErrorCodeException e) {
@@ -175,8 +175,7 @@ public final class FileDefragmenter {
    * Copies the data and flushes. On return no write is in flight, except one that timed out at a
    * device.
    */
-  private void copy(
-      List<BlockRun> target, BlockMapCache.FileVersion of, SessionId session, LongConsumer copied)
+  private void copy(List<BlockRun> target, FileVersion of, SessionId session, LongConsumer copied)
       throws IOException, InterruptedException {
     VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
     ParallelTransferRunner transfers = new ParallelTransferRunner(mover.transfers);
@@ -196,10 +195,9 @@ public final class FileDefragmenter {
     mover.devices.flush(unflushed);
   }
 
-  private void copy(BlockRun piece, BlockMapCache.FileVersion of, SessionId session)
-      throws IOException {
+  private void copy(BlockRun piece, FileVersion of, SessionId session) throws IOException {
     ByteBuffer content = ByteBuffer.allocate(piece.count() * BLOCK);
-    BlockMapCache.FileVersion read =
+    FileVersion read =
         reader.readCommitted(
             piece.fileBlock() * BLOCK, content.capacity(), new VolumeReader.BufferTarget(content));
     if (!read.equals(of)) {

@@ -44,7 +44,6 @@ final class PartlyWrittenBlocks {
     }
   }
 
-  /** Records that a block was fully written. */
   void markFullyWritten(long block) {
     written.remove(block);
   }

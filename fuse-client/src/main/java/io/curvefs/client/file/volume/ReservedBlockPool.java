@@ -86,7 +86,6 @@ final class ReservedBlockPool {
   @GuardedBy("this")
   private boolean requestInFlight;
 
-  /** Whether a background reservation is queued. */
   @GuardedBy("this")
   private boolean prefetchQueued;
 

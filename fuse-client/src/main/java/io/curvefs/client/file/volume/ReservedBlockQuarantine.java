@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.volume.ReservedBlockPool.ReservedRanges;
 import io.curvefs.error.ErrorCodeException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,7 +20,7 @@ final class ReservedBlockQuarantine {
   @GuardedBy("this")
   private final List<QuarantinedBlocks> quarantined = new ArrayList<>();
 
-  private record QuarantinedBlocks(ReservedBlockPool.ReservedRanges taken, long until) {}
+  private record QuarantinedBlocks(ReservedRanges taken, long until) {}
 
   ReservedBlockQuarantine(VolumeMetadataClient meta, int group, LongSupplier nanoTime) {
     this.meta = meta;
@@ -27,20 +28,20 @@ final class ReservedBlockQuarantine {
     this.nanoTime = nanoTime;
   }
 
-  synchronized void add(ReservedBlockPool.ReservedRanges taken, Duration quarantine) {
+  synchronized void add(ReservedRanges taken, Duration quarantine) {
     quarantined.add(new QuarantinedBlocks(taken, nanoTime.getAsLong() + quarantine.toNanos()));
   }
 
   /** Returns the blocks whose quarantine has expired to the metaserver. */
   void releaseExpired() {
-    List<ReservedBlockPool.ReservedRanges> due = new ArrayList<>();
+    List<ReservedRanges> due = new ArrayList<>();
     synchronized (this) {
       long now = nanoTime.getAsLong();
       quarantined.removeIf(one -> meta.hasEnded(one.taken.session()));
       quarantined.removeIf(
           one -> now - one.until > 0 && meta.isCurrent(one.taken.session()) && due.add(one.taken));
     }
-    for (ReservedBlockPool.ReservedRanges taken : due) {
+    for (ReservedRanges taken : due) {
       try {
         meta.releaseBlocks(group, taken.session(), taken.number(), taken.ranges());
       } catch (ErrorCodeException e) {

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
@@ -35,10 +36,9 @@ final class UncommittedTailBlockCopy {
    * @param ranges the written ranges, relative to the start of {@code bytes}
    * @param base the offset of the block within {@code bytes}
    */
-  synchronized void save(
-      long block, ByteBuffer bytes, List<DirtyRanges.DirtyRange> ranges, int base) {
+  synchronized void save(long block, ByteBuffer bytes, List<DirtyRange> ranges, int base) {
     SavedBlock written = blocks.computeIfAbsent(block, absent -> new SavedBlock());
-    for (DirtyRanges.DirtyRange range : ranges) {
+    for (DirtyRange range : ranges) {
       written.ranges.add(range.from() - base, range.to() - base);
       written.bytes.put(range.from() - base, bytes, range.from(), range.length());
     }
@@ -52,7 +52,7 @@ final class UncommittedTailBlockCopy {
   synchronized void copy(long block, int skipBytes, ByteBuffer into) {
     SavedBlock written = blocks.get(block);
     if (written != null) {
-      for (DirtyRanges.DirtyRange range : written.ranges.within(skipBytes, BLOCK)) {
+      for (DirtyRange range : written.ranges.within(skipBytes, BLOCK)) {
         into.put(range.from(), written.bytes, range.from(), range.length());
       }
     }

@@ -2,6 +2,10 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.volume.BlockMapCache.BlockMapping;
+import io.curvefs.client.file.volume.OverwrittenBlocks.SuspectBlock;
+import io.curvefs.client.file.volume.ReservedBlockPool.ReservedRanges;
+import io.curvefs.client.file.volume.VolumeDevices.UnflushedVolumes;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -44,8 +48,8 @@ final class VolumeBlockCommitter {
 
   private final OverwrittenBlocks overwritten;
   private final UncommittedTailBlockCopy ends = new UncommittedTailBlockCopy();
-  private VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
-  private final List<ReservedBlockPool.ReservedRanges> reserved = new ArrayList<>();
+  private UnflushedVolumes unflushed = new UnflushedVolumes();
+  private final List<ReservedRanges> reserved = new ArrayList<>();
   private final PartlyWrittenBlocks parts = new PartlyWrittenBlocks();
   private volatile boolean cancelled;
 
@@ -114,8 +118,8 @@ final class VolumeBlockCommitter {
   }
 
   private void flushDevices() throws IOException {
-    VolumeDevices.UnflushedVolumes flushing = unflushed;
-    unflushed = new VolumeDevices.UnflushedVolumes();
+    UnflushedVolumes flushing = unflushed;
+    unflushed = new UnflushedVolumes();
     store.devices().flush(flushing);
   }
 
@@ -223,7 +227,7 @@ final class VolumeBlockCommitter {
       throws IOException {
     while (true) {
       BlockMapCache.FileVersion now = committed.version();
-      List<OverwrittenBlocks.SuspectBlock> doubtful = overwritten.findSuspectBlocks(now, ends);
+      List<SuspectBlock> doubtful = overwritten.findSuspectBlocks(now, ends);
       if (doubtful != null && doubtful.isEmpty()) {
         return now;
       }
@@ -271,7 +275,7 @@ final class VolumeBlockCommitter {
       throws IOException {
     ByteBuffer content = store.devices().read(last.range());
     BounceBuffer.zeroFrom(content, length % BLOCK);
-    ReservedBlockPool.ReservedRanges one = from.tryTakeOne(inode, last.address());
+    ReservedRanges one = from.tryTakeOne(inode, last.address());
     if (one == null) {
       return null;
     }
@@ -318,7 +322,7 @@ final class VolumeBlockCommitter {
       return;
     }
     long block = now.length() / BLOCK;
-    BlockMapCache.BlockMapping located = committed.locateToWrite(block, block + 1);
+    BlockMapping located = committed.locateToWrite(block, block + 1);
     BlockRun last = located.runs().get(0);
     if (located.version().equals(now) && !last.isHole() && !pending.covers(block)) {
       ByteBuffer content = store.devices().read(last.range());
@@ -334,7 +338,7 @@ final class VolumeBlockCommitter {
    *
    * @return whether the block was written
    */
-  private boolean writeInPlace(BlockRun block, ByteBuffer bytes, BlockMapCache.BlockMapping known)
+  private boolean writeInPlace(BlockRun block, ByteBuffer bytes, BlockMapping known)
       throws IOException {
     unflushed.add(store.devices(), block.range());
     boolean writable =
@@ -358,12 +362,11 @@ final class VolumeBlockCommitter {
    * @return whether the blocks belong to the file in this version; if not, the caller retries with
    *     the newer one
    */
-  private boolean rewrite(
-      BlockMapCache.FileVersion now, long end, List<OverwrittenBlocks.SuspectBlock> blocks)
+  private boolean rewrite(BlockMapCache.FileVersion now, long end, List<SuspectBlock> blocks)
       throws IOException {
-    for (OverwrittenBlocks.SuspectBlock doubtful : blocks) {
+    for (SuspectBlock doubtful : blocks) {
       BlockRun place = doubtful.location();
-      BlockMapCache.BlockMapping located = committed.locateToWrite(place.fileBlock(), place.end());
+      BlockMapping located = committed.locateToWrite(place.fileBlock(), place.end());
       if (!located.version().equals(now)) {
         return false;
       }
@@ -393,7 +396,7 @@ final class VolumeBlockCommitter {
       BlockMapCache.FileVersion now, BlockRunMap yielded, List<BlockRun> writtenTo)
       throws IOException {
     for (long block : parts.blocks()) {
-      BlockMapCache.BlockMapping located = committed.locateToWrite(block, block + 1);
+      BlockMapping located = committed.locateToWrite(block, block + 1);
       if (!located.version().equals(now)) {
         return false;
       }
@@ -568,6 +571,6 @@ final class VolumeBlockCommitter {
       reserved.forEach(blocks -> from.abandon(blocks, transferMax()));
     }
     clear();
-    unflushed = new VolumeDevices.UnflushedVolumes();
+    unflushed = new UnflushedVolumes();
   }
 }

@@ -87,7 +87,6 @@ final class VolumeDevices implements AutoCloseable {
     /** Released when the first background attempt has finished or a wait for it has timed out. */
     final CountDownLatch first = new CountDownLatch(1);
 
-    /** Whether the volume was logged as unreachable. */
     volatile boolean loggedUnreachable;
 
     boolean failedRecently() {

@@ -3,8 +3,11 @@ package io.curvefs.client.file.volume;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
+import io.curvefs.client.file.volume.VolumeReadAheadCache.ReadSource;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
@@ -69,16 +72,15 @@ final class VolumeFile implements FileIo {
     if (length == 0) {
       return 0;
     }
-    ReadAheadPlanner.ReadAheadLimits limits =
-        new ReadAheadPlanner.ReadAheadLimits(
-            stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
+    ReadAheadLimits limits =
+        new ReadAheadLimits(stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
     ReadAheadPlanner.ReadAheadAdvice advice =
         stream.onRead(offset, length, attributes.length(), limits);
     List<DirtyPages.CopiedRange> overlay = new ArrayList<>();
     long stamp = writer.overlay(offset, length, overlay);
     int done = 0;
     if (stamp >= 0) {
-      VolumeReadAheadCache.ReadSource clean = new VolumeReadAheadCache.ReadSource(reader, stamp);
+      ReadSource clean = new ReadSource(reader, stamp);
       List<FileRange> ahead = new ArrayList<>(advice.ahead());
       // a device has little latency, so the window simply grows to its limit
       if (advice.isLongRun()) {
@@ -249,7 +251,7 @@ final class VolumeFile implements FileIo {
       ConflictBackoff backoff = new ConflictBackoff(inode);
       while (true) {
         committed.invalidate();
-        BlockMapCache.FileVersion now = committed.version();
+        FileVersion now = committed.version();
         long end = Math.min(offset + length, now.length());
         if (offset >= end) {
           return Optional.empty();
@@ -264,7 +266,7 @@ final class VolumeFile implements FileIo {
         }
         // The whole last block is freed, and other mounts may be appending to it past the known
         // end.
-        BlockMapCache.FileVersion base = end == now.length() ? committed.version() : null;
+        FileVersion base = end == now.length() ? committed.version() : null;
         if (base != null && base.length() != now.length()) {
           backoff.onConflict();
           continue;
@@ -296,7 +298,7 @@ final class VolumeFile implements FileIo {
    */
   private long zeroPastEof(long newLength) throws IOException {
     committed.invalidate();
-    BlockMapCache.FileVersion now = committed.version();
+    FileVersion now = committed.version();
     return newLength > now.length() ? writer.zeroPastEof(now) : now.dataVersion();
   }
 

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.volume.DirtyPages.CopiedRange;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.space.VolumeLayout;
@@ -54,10 +55,9 @@ final class VolumeReader {
    * @param dst receives {@code length} bytes at its position, which is advanced past them
    * @param overlay uncommitted data to overlay, oldest first
    */
-  void read(long offset, ByteBuffer dst, int length, List<DirtyPages.CopiedRange> overlay)
-      throws IOException {
+  void read(long offset, ByteBuffer dst, int length, List<CopiedRange> overlay) throws IOException {
     readCommitted(offset, length, new BufferTarget(dst));
-    for (DirtyPages.CopiedRange copied : overlay) {
+    for (CopiedRange copied : overlay) {
       dst.put(dst.position() + (int) (copied.offset() - offset), copied.bytes());
     }
     dst.position(dst.position() + length);
@@ -69,9 +69,9 @@ final class VolumeReader {
    */
   boolean matchesCommitted(DirtyPages pages) throws IOException {
     for (long offset : pages.offsets()) {
-      List<DirtyPages.CopiedRange> written = new ArrayList<>();
+      List<CopiedRange> written = new ArrayList<>();
       pages.copy(offset, DirtyPages.PAGE_BYTES, written);
-      for (DirtyPages.CopiedRange range : written) {
+      for (CopiedRange range : written) {
         ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
         BlockMapCache.FileVersion of =
             readCommitted(range.offset(), found.capacity(), new BufferTarget(found));

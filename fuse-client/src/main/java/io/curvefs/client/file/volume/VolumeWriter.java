@@ -6,6 +6,7 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -534,11 +535,11 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
     }
     store.meta().awaitSession();
     commit.requireNotCancelled();
-    VolumeBlockCommitter.CommitInput written;
+    CommitInput written;
     synchronized (this) {
       committing = true;
       written =
-          new VolumeBlockCommitter.CommitInput(
+          new CommitInput(
               pending.all(),
               sentEnd,
               // an explicitly set mtime applies only once all data is committed

@@ -7,6 +7,7 @@ import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Timestamp;
@@ -235,7 +236,6 @@ final class JournalUploadQueue implements AutoCloseable {
     hurriedUntil = System.nanoTime() + EXPEDITE_PERIOD.toNanos();
   }
 
-  /** Queues a block that is durable in the journal. */
   void add(BlockOwner owner, PendingBlock block) {
     synchronized (this) {
       notUploaded.put(BlockJournalState.of(block).sequence, block);
@@ -308,7 +308,7 @@ final class JournalUploadQueue implements AutoCloseable {
     CompletableFuture<Void> put;
     try {
       content = read(id);
-    } catch (Journal.UnreadableException e) {
+    } catch (UnreadableException e) {
       releaseBudget(item);
       unreadable(item, e);
       return;
@@ -341,7 +341,7 @@ final class JournalUploadQueue implements AutoCloseable {
               throw new IOException("block " + id + " is no longer in the journal");
             }
           });
-    } catch (Journal.UnreadableException e) {
+    } catch (UnreadableException e) {
       try {
         return copies.read(id);
       } catch (IOException none) {
@@ -351,7 +351,7 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   /** Handles a block that the journal cannot read; the error may be transient or permanent. */
-  private void unreadable(UploadTask item, Journal.UnreadableException why) {
+  private void unreadable(UploadTask item, UnreadableException why) {
     untrack(item.block);
     int readsMax = why.isPermanent() ? DAMAGED_READS_MAX : FAILED_READS_MAX;
     if (item.unread + 1 >= readsMax && trySetAside(item.block)) {

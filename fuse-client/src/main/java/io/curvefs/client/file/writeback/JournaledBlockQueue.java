@@ -48,7 +48,6 @@ final class JournaledBlockQueue {
     queue.addAll(next);
   }
 
-  /** Whether the next block may be appended to the journal. */
   boolean mayAppendToJournal() {
     return !pending.hasWriteThrough();
   }
@@ -109,7 +108,6 @@ final class JournaledBlockQueue {
     return closed;
   }
 
-  /** Whether the oldest block is queued for upload from the journal. */
   boolean isHeadQueuedForUpload() {
     PendingBlock first = queue.peekFirst();
     return first != null

@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.runtime.metrics.LatencyTimers;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -11,8 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Counts and times the kernel's requests. Thread-safe. */
 final class FuseMetrics {
-  private final Map<FuseCallbackTable.FuseOperation, Timer> operations =
-      new EnumMap<>(FuseCallbackTable.FuseOperation.class);
+  private final Map<FuseOperation, Timer> operations = new EnumMap<>(FuseOperation.class);
   private final Counter bytesRead;
   private final Counter bytesWritten;
   private final Counter localOpens;
@@ -27,7 +27,7 @@ final class FuseMetrics {
   }
 
   FuseMetrics(MeterRegistry registry) {
-    for (FuseCallbackTable.FuseOperation place : FuseCallbackTable.FuseOperation.values()) {
+    for (FuseOperation place : FuseOperation.values()) {
       operations.put(
           place,
           LatencyTimers.timer(registry, "curvefs.fuse.operations", "operation", place.name()));
@@ -38,7 +38,7 @@ final class FuseMetrics {
   }
 
   /** Starts timing this thread's request. */
-  void start(FuseCallbackTable.FuseOperation operation) {
+  void start(FuseOperation operation) {
     RequestTiming own = running.get();
     own.timer = operations.get(operation);
     own.startNanos = System.nanoTime();

@@ -6,6 +6,7 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.Vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -335,11 +336,11 @@ final class FuseOperations {
     }
   }
 
-  private static Vfs.OpenMode access(int flags) {
+  private static OpenMode access(int flags) {
     if ((flags & ACCESS_MODE) == READ_ONLY) {
-      return Vfs.OpenMode.READ;
+      return OpenMode.READ;
     }
-    return (flags & APPEND) != 0 ? Vfs.OpenMode.APPEND : Vfs.OpenMode.WRITE;
+    return (flags & APPEND) != 0 ? OpenMode.APPEND : OpenMode.WRITE;
   }
 
   private void open(long request, long inode, long fileInfo) throws IOException {
@@ -348,9 +349,9 @@ final class FuseOperations {
       return;
     }
     int thread = replies.callerThread(request);
-    Vfs.OpenMode access = access(FuseReplies.flags(fileInfo));
-    if (requests.isRetry(thread) && access == Vfs.OpenMode.APPEND) {
-      access = Vfs.OpenMode.WRITE; // the kernel retries the path walk only once; see write()
+    OpenMode access = access(FuseReplies.flags(fileInfo));
+    if (requests.isRetry(thread) && access == OpenMode.APPEND) {
+      access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
     }
     Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
     if (opened.lengthChanged()) {
@@ -362,7 +363,7 @@ final class FuseOperations {
         passthroughFiles == null ? 0 : passthroughFiles.open(inode, () -> vfs.localCopy(handle));
     try {
       delivered =
-          access == Vfs.OpenMode.READ
+          access == OpenMode.READ
               ? replies.openedReadOnly(
                   request,
                   fileInfo,

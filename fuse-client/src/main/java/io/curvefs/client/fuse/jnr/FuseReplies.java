@@ -3,7 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -364,9 +364,9 @@ final class FuseReplies {
    * Returns the caller's identity including its supplementary groups, which are looked up on
    * demand.
    */
-  ControlXattrs.CallerCredentials credentials(long request) {
+  CallerCredentials credentials(long request) {
     CallerIdentity caller = caller(request);
-    return new ControlXattrs.CallerCredentials() {
+    return new CallerCredentials() {
       @Override
       public int uid() {
         return caller.uid();

@@ -113,6 +113,6 @@ public final class OptionWarnings {
   }
 
   private static String text(long bytes) {
-    return ByteSize.text((double) bytes);
+    return ByteSize.text(bytes);
   }
 }

@@ -43,7 +43,6 @@ public record WritebackOptions(
         state.resolve("journals"));
   }
 
-  /** Returns the journal directory of one file system. */
   public Path journalDirectory(String fileSystemUuid) {
     return directory.resolve(fileSystemUuid);
   }

@@ -162,7 +162,6 @@ final class BlockingIoPool {
     return timeout(what + " did not complete", timeoutNanos);
   }
 
-  /** Returns the timeout of a call. */
   long timeoutNanos() {
     return timeoutNanos;
   }

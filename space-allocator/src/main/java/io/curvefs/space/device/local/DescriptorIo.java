@@ -34,26 +34,17 @@ final class DescriptorIo {
   }
 
   void read(long address, long length, long offset) throws IOException {
-    if (!direct || address % BlockDevice.BLOCK_BYTES == 0) {
-      transfer(false, address, length, offset);
-      return;
-    }
-    long memory = NativeMemory.allocate(BOUNCE_BYTES + BlockDevice.BLOCK_BYTES);
-    try {
-      long aligned = aligned(memory);
-      for (long done = 0; done < length; done += BOUNCE_BYTES) {
-        long piece = Math.min(BOUNCE_BYTES, length - done);
-        transfer(false, aligned, piece, offset + done);
-        NativeMemory.copy(aligned, address + done, piece);
-      }
-    } finally {
-      NativeMemory.free(memory);
-    }
+    transferAligned(false, address, length, offset);
   }
 
   void write(long address, long length, long offset) throws IOException {
+    transferAligned(true, address, length, offset);
+  }
+
+  private void transferAligned(boolean write, long address, long length, long offset)
+      throws IOException {
     if (!direct || address % BlockDevice.BLOCK_BYTES == 0) {
-      transfer(true, address, length, offset);
+      transfer(write, address, length, offset);
       return;
     }
     long memory = NativeMemory.allocate(BOUNCE_BYTES + BlockDevice.BLOCK_BYTES);
@@ -61,8 +52,13 @@ final class DescriptorIo {
       long aligned = aligned(memory);
       for (long done = 0; done < length; done += BOUNCE_BYTES) {
         long piece = Math.min(BOUNCE_BYTES, length - done);
-        NativeMemory.copy(address + done, aligned, piece);
-        transfer(true, aligned, piece, offset + done);
+        if (write) {
+          NativeMemory.copy(address + done, aligned, piece);
+        }
+        transfer(write, aligned, piece, offset + done);
+        if (!write) {
+          NativeMemory.copy(aligned, address + done, piece);
+        }
       }
     } finally {
       NativeMemory.free(memory);

@@ -228,7 +228,6 @@ final class DeviceConnection {
     }
   }
 
-  /** Whether this connection has unflushed writes. */
   boolean hasUnflushedWrites() {
     lock.lock();
     try {

@@ -22,7 +22,6 @@ public interface DeviceTransport {
   /** Returns the properties that the server reported when the connection was opened. */
   RemoteDeviceProperties export();
 
-  /** Returns the socket's descriptor. */
   int descriptor();
 
   /** Returns the poll events that the connection is waiting for: POLLIN, POLLOUT or both. */

@@ -10,6 +10,7 @@ import io.curvefs.space.device.LostWritesException;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.flush.FlushCoalescer;
 import io.curvefs.space.device.flush.UnflushedWriteTracker;
+import io.curvefs.space.device.remote.RemoteDeviceIoCommand.WriteLeaseExpiry;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
@@ -72,9 +73,8 @@ public final class RemoteDevice implements BlockDevice {
     return System.nanoTime() + timeoutNanos;
   }
 
-  private RemoteDeviceIoCommand.WriteLeaseExpiry expiry() {
-    return new RemoteDeviceIoCommand.WriteLeaseExpiry(
-        leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
+  private WriteLeaseExpiry expiry() {
+    return new WriteLeaseExpiry(leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
   }
 
   @Override
@@ -127,7 +127,7 @@ public final class RemoteDevice implements BlockDevice {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long deadline = deadline();
-    RemoteDeviceIoCommand.WriteLeaseExpiry expiry = expiry();
+    WriteLeaseExpiry expiry = expiry();
     try {
       export.splitTransfer(
           range.length(),
@@ -174,8 +174,7 @@ public final class RemoteDevice implements BlockDevice {
       return false;
     }
     long deadline = deadline();
-    RemoteDeviceIoCommand.WriteLeaseExpiry expiry =
-        expiry(); // shared by all commands of this discard
+    WriteLeaseExpiry expiry = expiry(); // shared by all commands of this discard
     try {
       for (long at = offset; at < range.end(); at += max) {
         run(

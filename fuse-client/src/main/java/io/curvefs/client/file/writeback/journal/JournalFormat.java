@@ -63,7 +63,6 @@ final class JournalFormat {
             .flip();
   }
 
-  /** Creates the format of a new segment. */
   JournalFormat(UUID fileSystem, long number) {
     this(fileSystem, number, VERSION);
   }

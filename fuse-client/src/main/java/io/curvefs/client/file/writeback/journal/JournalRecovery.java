@@ -1,5 +1,6 @@
 package io.curvefs.client.file.writeback.journal;
 
+import io.curvefs.client.file.writeback.journal.JournalFormat.HeaderStatus;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.JournalBatch;
 import io.curvefs.proto.JournalCopy;
@@ -150,15 +151,15 @@ final class JournalRecovery {
       throws IOException {
     hadReadError = false;
     JournalFormat current = new JournalFormat(fileSystem, number);
-    JournalFormat.HeaderStatus header = current.check(segment, size);
+    HeaderStatus header = current.check(segment, size);
     requireCompatible(header, number);
     boolean unbound =
-        header == JournalFormat.HeaderStatus.UNBOUND
-            || (header == JournalFormat.HeaderStatus.BROKEN
+        header == HeaderStatus.UNBOUND
+            || (header == HeaderStatus.BROKEN
                 && current.next(segment, JournalFormat.HEADER_BYTES, size) == null);
     JournalFormat format = unbound ? current.unbound() : current;
     // The header is fsynced before anything else, so a crash cannot have torn it.
-    boolean mayBeTorn = last && header != JournalFormat.HeaderStatus.BROKEN;
+    boolean mayBeTorn = last && header != HeaderStatus.BROKEN;
     long forced = mayBeTorn ? format.forcedBytes(segment, size) : size;
     long at = JournalFormat.HEADER_BYTES;
     JournalFormat.Frame frame = format.next(segment, at, forced);
@@ -296,8 +297,7 @@ final class JournalRecovery {
     return new IOException("write-back journal " + store.name() + " " + why);
   }
 
-  private void requireCompatible(JournalFormat.HeaderStatus header, long number)
-      throws IOException {
+  private void requireCompatible(HeaderStatus header, long number) throws IOException {
     switch (header) {
       case GOOD, UNBOUND -> {}
       case BROKEN ->

@@ -7,11 +7,11 @@ import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.TRUNCATE_EXISTING;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
@@ -20,9 +20,7 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
-import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -45,10 +43,6 @@ import org.slf4j.LoggerFactory;
 public final class JournalSegmentDirectory implements JournalSegmentStore {
   private static final Logger log = LoggerFactory.getLogger(JournalSegmentDirectory.class);
   private static final Pattern NAME = Pattern.compile("([0-9a-f]{16})\\.segment");
-  private static final FileAttribute<?> OWNER_ONLY_FILE =
-      PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------"));
-  private static final FileAttribute<?> OWNER_ONLY_DIRECTORY =
-      PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
   private static final int PID_BYTES_MAX = 32;
   private static final String NOTE = ".txt";
 
@@ -107,7 +101,8 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
       createDurably(directory);
       requirePrivate(directory);
       channel =
-          FileChannel.open(directory.resolve("lock"), Set.of(CREATE, READ, WRITE), OWNER_ONLY_FILE);
+          FileChannel.open(
+              directory.resolve("lock"), Set.of(CREATE, READ, WRITE), LocalFiles.OWNER_ONLY_FILE);
     } catch (AccessDeniedException e) {
       throw unusable(directory, "cannot be written: change its owner, or choose", e);
     } catch (FileAlreadyExistsException e) {
@@ -118,7 +113,7 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
     }
     boolean locked = false;
     try {
-      if (!tryLock(channel)) {
+      if (!LocalFiles.tryLock(channel)) {
         throw new InUseException(directory, pid(channel));
       }
       recordPid(channel);
@@ -166,17 +161,9 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
     if (at != null) {
       changed.add(at);
     }
-    Files.createDirectories(directory, OWNER_ONLY_DIRECTORY);
+    Files.createDirectories(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
     for (Path made : changed) {
-      force(made);
-    }
-  }
-
-  private static boolean tryLock(FileChannel channel) throws IOException {
-    try {
-      return channel.tryLock() != null;
-    } catch (OverlappingFileLockException e) {
-      return false; // another mount in this process
+      LocalFiles.force(made);
     }
   }
 
@@ -261,10 +248,11 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
   @Override
   public Segment create(long number) throws IOException {
     Path file = file(number);
-    FileChannel channel = FileChannel.open(file, Set.of(CREATE_NEW, READ, WRITE), OWNER_ONLY_FILE);
+    FileChannel channel =
+        FileChannel.open(file, Set.of(CREATE_NEW, READ, WRITE), LocalFiles.OWNER_ONLY_FILE);
     boolean made = false;
     try {
-      force(directory);
+      LocalFiles.force(directory);
       Segment segment = new JournalSegmentFile(channel, reader(number), () -> reader(number));
       made = true;
       return segment;
@@ -289,7 +277,7 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
   @Override
   public void delete(long number) throws IOException {
     Files.deleteIfExists(file(number));
-    force(directory);
+    LocalFiles.force(directory);
   }
 
   /**
@@ -324,7 +312,7 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
       if (!Files.exists(kept)) {
         // a hard link needs no space and also preserves unreadable ranges
         Files.createLink(kept, segment);
-        force(damaged);
+        LocalFiles.force(damaged);
       }
       if (Files.isSameFile(kept, segment)) {
         return kept.toString();
@@ -336,14 +324,15 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
   public void writeNote(String name, String text) throws IOException {
     Path note = Path.of(name + NOTE);
     try (FileChannel channel =
-        FileChannel.open(note, Set.of(CREATE, TRUNCATE_EXISTING, WRITE), OWNER_ONLY_FILE)) {
+        FileChannel.open(
+            note, Set.of(CREATE, TRUNCATE_EXISTING, WRITE), LocalFiles.OWNER_ONLY_FILE)) {
       ByteBuffer line = ByteBuffer.wrap((text + "\n").getBytes(StandardCharsets.UTF_8));
       while (line.hasRemaining()) {
         channel.write(line);
       }
       channel.force(true);
     }
-    force(damaged);
+    LocalFiles.force(damaged);
   }
 
   @Override
@@ -369,12 +358,5 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
   @Override
   public void close() throws IOException {
     lock.close();
-  }
-
-  /** Fsyncs a directory, which makes the creation and deletion of its entries durable. */
-  public static void force(Path directory) throws IOException {
-    try (FileChannel channel = FileChannel.open(directory, READ)) {
-      channel.force(true);
-    }
   }
 }

@@ -89,7 +89,6 @@ final class JournalSegmentLog {
     return segments.get(segment);
   }
 
-  /** Returns the size of all segments. */
   long storedBytes() {
     return storedBytes.get();
   }

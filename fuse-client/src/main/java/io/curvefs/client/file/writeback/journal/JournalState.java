@@ -98,7 +98,6 @@ final class JournalState {
     return live.isEmpty() ? null : live.firstEntry().getValue().block();
   }
 
-  /** The segments that hold blocks of the inode. */
   List<Long> segmentsOf(InodeId inode) {
     NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
     return blocks == null

@@ -1,20 +1,39 @@
-package io.curvefs.metaserver.store;
+package io.curvefs.runtime.io;
 
 import java.io.IOException;
 import java.nio.channels.FileChannel;
+import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileAttribute;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 
 /** File operations shared by stores, logs and data directories. */
-public final class MetaserverLocalFiles {
-  private MetaserverLocalFiles() {}
+public final class LocalFiles {
+  public static final FileAttribute<?> OWNER_ONLY_FILE = permissions("rw-------");
+  public static final FileAttribute<?> OWNER_ONLY_DIRECTORY = permissions("rwx------");
 
-  /** Fsyncs a file or a directory. */
+  private LocalFiles() {}
+
+  private static FileAttribute<?> permissions(String text) {
+    return PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(text));
+  }
+
+  /** Locks a file until its channel is closed. False if this or another process holds the lock. */
+  public static boolean tryLock(FileChannel channel) throws IOException {
+    try {
+      return channel.tryLock() != null;
+    } catch (OverlappingFileLockException e) {
+      return false;
+    }
+  }
+
+  /** Fsyncs a file, or a directory to make the creation and deletion of its entries durable. */
   public static void force(Path path) throws IOException {
     try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
       channel.force(true);
@@ -39,7 +58,7 @@ public final class MetaserverLocalFiles {
   }
 
   /** Empties a directory that has only files. */
-  static void deleteFiles(Path directory) throws IOException {
+  public static void deleteFiles(Path directory) throws IOException {
     for (Path file : list(directory)) {
       Files.delete(file);
     }

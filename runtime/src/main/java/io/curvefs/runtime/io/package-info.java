@@ -1,0 +1,5 @@
+/** Durable operations on local files, and checksums. The package knows no stored format. */
+@NullMarked
+package io.curvefs.runtime.io;
+
+import org.jspecify.annotations.NullMarked;
