@@ -100,7 +100,12 @@ final class ExportFileUploader {
     } catch (InterruptedIOException e) {
       throw e;
     } catch (IOException e) {
-      report.skipped(key, NioExceptionMessages.reason(e));
+      String reason = NioExceptionMessages.reason(e);
+      report.skipped(
+          key,
+          reason.equalsIgnoreCase("stale file handle")
+              ? "stale file handle; if the file was imported, run 'curvefs import' again"
+              : reason);
     }
   }
 

@@ -157,6 +157,39 @@ class ExportTest {
   }
 
   @Test
+  void imported_files_are_exported_unless_their_objects_have_changed() {
+    MemoryBucket source = s3.bucket("originals");
+    source.put("kept", "kept");
+    source.put("changed", "first");
+    Path tree = mount.path("imported");
+    InProcessCommand.curvefs(
+            line("import", "s3://originals/", tree, "--endpoint", s3.endpoint()).toArray())
+        .ok();
+    source.put("changed", "other");
+
+    Shell.Result result = export(tree, "s3://models/", "--json");
+
+    assertThat(result.exit()).isEqualTo(1);
+    assertThat(result.out()).contains("\"changed\"", "run 'curvefs import' again");
+    assertThat(bucket.keys()).containsExactly("kept");
+    assertThat(bucket.get("kept").orElseThrow().bytes()).asString().isEqualTo("kept");
+  }
+
+  @Test
+  void files_on_volumes_are_exported() {
+    Mount volumes = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME));
+    try {
+      Shell.bash(volumes.root(), "echo data > f");
+
+      export(volumes.root(), "s3://models/").ok();
+
+      assertThat(bucket.get("f").orElseThrow().bytes()).asString().isEqualTo("data\n");
+    } finally {
+      volumes.unmount();
+    }
+  }
+
+  @Test
   void a_signal_aborts_the_multipart_uploads(@TempDir Path local) throws Exception {
     Shell.bash(mount.root(), "mkdir stopped; truncate -s 30M stopped/big");
     CountDownLatch never = new CountDownLatch(1);
