@@ -265,7 +265,9 @@ class ImportedReadTest extends OnLocalMount {
     model.run(TestSeed.get(), 1000);
     assertThat(model.readsAfterRefresh).as("reads of replaced files").isPositive();
     assertThat(model.staleReads > 0).isEqualTo(store != StoreKind.VERSIONED);
-    assertThat(dataset.s3.requests()).allMatch(get -> get.headers().containsKey("if-match"));
+    assertThat(dataset.s3.requests())
+        .filteredOn(request -> !request.method().equals("HEAD"))
+        .allMatch(get -> get.headers().containsKey("if-match"));
   }
 
   /** Interleaves changes of objects, refreshes, opens and reads at random. */

@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Supplier;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
@@ -63,7 +64,34 @@ public final class S3SourceBucket implements SourceBucket {
         }
       }
     }
-    return http.get(object.key(), "", reader, Duration.ofNanos(deadline - System.nanoTime()));
+    try {
+      return http.get(object.key(), "", reader, until(deadline));
+    } catch (AwsServiceException e) {
+      if (e.statusCode() == 412 && isDeleted(http, object.key(), deadline)) {
+        throw new ObjectStoreException(
+            ObjectStoreException.Kind.NOT_FOUND,
+            "reading '" + object.key() + "' failed: the object does not exist",
+            e);
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * Distinguishes a deleted object from a replaced one, because its file needs a different fix.
+   * Some stores, such as SeaweedFS, respond to If-Match with 412 in both cases.
+   */
+  private static boolean isDeleted(S3HttpClient http, String key, long deadline)
+      throws IOException {
+    try {
+      return http.request("HEAD", key, "", Map.of(), List.of(), until(deadline), found -> false);
+    } catch (AwsServiceException e) {
+      return e.statusCode() == 404;
+    }
+  }
+
+  private static Duration until(long deadlineNanos) {
+    return Duration.ofNanos(deadlineNanos - System.nanoTime());
   }
 
   @Override

@@ -120,6 +120,21 @@ class S3SourceBucketTest {
     assertThat(source.metrics().snapshot().retries()).isZero();
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"", "expired-version"})
+  void a_deleted_object_is_not_found_where_if_match_is_checked_first(String versionId) {
+    s3.beforeRequest(
+        request -> {
+          if (request.headers().containsKey("if-match")) {
+            throw new S3ErrorResponse(412, "PreconditionFailed");
+          }
+        });
+    ObjectVersion imported = new ObjectVersion("k", 5, "0a1b", versionId);
+    assertThat(failure(imported, 0, 5)).isEqualTo(Kind.NOT_FOUND);
+    objects.put("k", "other");
+    assertThat(failure(imported, 0, 5)).isEqualTo(Kind.CHANGED);
+  }
+
   @Test
   void a_version_stays_readable_until_it_is_deleted() throws IOException {
     objects.enableVersioning();
