@@ -2,7 +2,9 @@ package io.curvefs.objectstore;
 
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -10,7 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Copies the visible extents of a chunk into one new slice, for compaction. Not thread-safe. */
+/** Copies the visible extents of a chunk into one new slice, for compaction. Thread-safe. */
 public final class SliceCopier {
   /**
    * Number of recently read source objects to cache, because later extents of the chunk may need
@@ -18,8 +20,37 @@ public final class SliceCopier {
    */
   private static final int SOURCES_KEPT = 4;
 
-  /** Buffer in which a new block is assembled from the source objects. */
-  private final ByteBuffer block = ByteBuffer.allocateDirect(ChunkLayout.BLOCK_BYTES);
+  private final ImportedRangeReader imported;
+
+  /** Reads a range of an imported slice, filling the buffers without moving their positions. */
+  @FunctionalInterface
+  public interface ImportedRangeReader {
+    void read(ImportedObject object, int sliceOffset, List<ByteBuffer> into) throws IOException;
+  }
+
+  /** Creates a copier for extents that are not imported. */
+  public SliceCopier() {
+    this(
+        (object, sliceOffset, into) -> {
+          throw new IllegalArgumentException("this copier cannot read imported extents");
+        });
+  }
+
+  public SliceCopier(ImportedRangeReader imported) {
+    this.imported = imported;
+  }
+
+  /** Returns an upper bound for the memory that {@link #write} uses for these extents. */
+  public static int memoryBytes(List<Extent> visible) {
+    long[] objectBytes = {0};
+    ReferencedObjectSet.of(visible).forEach((slice, block, length) -> objectBytes[0] += length);
+    return blockBytes(visible)
+        + (int) Math.min(objectBytes[0], (SOURCES_KEPT + 1L) * ChunkLayout.BLOCK_BYTES);
+  }
+
+  private static int blockBytes(List<Extent> visible) {
+    return Math.min(ChunkLayout.BLOCK_BYTES, visible.stream().mapToInt(Extent::getLength).sum());
+  }
 
   /** Checked before each object is written; throws to abort the copy. */
   @FunctionalInterface
@@ -63,34 +94,40 @@ public final class SliceCopier {
       ObjectStore store, String uuid, List<Extent> visible, SliceId slice, WriteGuard guard)
       throws IOException {
     SourceObjectCache sources = new SourceObjectCache(store);
-    block.clear();
+    ByteBuffer block = ByteBuffer.allocate(blockBytes(visible));
     int index = 0;
     for (Extent piece : visible) {
       int done = 0;
       while (done < piece.getLength()) {
         int from = piece.getSliceOffset() + done;
-        int oldIndex = from / ChunkLayout.BLOCK_BYTES;
-        int oldLength = ChunkLayout.blockLength(piece.getSliceLength(), oldIndex);
-        int within = from - oldIndex * ChunkLayout.BLOCK_BYTES;
-        int count =
-            Math.min(Math.min(piece.getLength() - done, oldLength - within), block.remaining());
-        ByteBuffer source =
-            sources.read(ObjectKeys.block(uuid, piece.getSlice(), oldIndex, oldLength), oldLength);
-        block.put(source.slice(within, count));
+        int count = Math.min(piece.getLength() - done, block.remaining());
+        if (piece.hasImported()) {
+          imported.read(piece.getImported(), from, List.of(block.slice(block.position(), count)));
+          block.position(block.position() + count);
+        } else {
+          int oldIndex = from / ChunkLayout.BLOCK_BYTES;
+          int oldLength = ChunkLayout.blockLength(piece.getSliceLength(), oldIndex);
+          int within = from - oldIndex * ChunkLayout.BLOCK_BYTES;
+          count = Math.min(count, oldLength - within);
+          String key = ObjectKeys.block(uuid, piece.getSlice(), oldIndex, oldLength);
+          block.put(sources.read(key, oldLength).slice(within, count));
+        }
         done += count;
         if (!block.hasRemaining()) {
           guard.require();
-          flush(store, uuid, slice, index++);
+          flush(block, store, uuid, slice, index++);
         }
       }
     }
     if (block.position() > 0) {
       guard.require();
-      flush(store, uuid, slice, index);
+      flush(block, store, uuid, slice, index);
     }
   }
 
-  private void flush(ObjectStore store, String uuid, SliceId slice, int index) throws IOException {
+  private static void flush(
+      ByteBuffer block, ObjectStore store, String uuid, SliceId slice, int index)
+      throws IOException {
     block.flip();
     store.putAndWait(
         ObjectKeys.block(uuid, slice.value(), index, block.remaining()),

@@ -11,7 +11,9 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -29,6 +31,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Rewrite fragmented files in a bucket as fewer objects. Files become fragmented"
           + " by small writes and partial overwrites.",
+      "With --materialize, also copy imported files into the file system's own bucket.",
       "The files may be in use; their data passes through this host. Exits with 1 if a"
           + " required object is missing or corrupt."
     })
@@ -49,6 +52,13 @@ public final class CompactCommand extends PathArgumentCommand {
           "Also rewrite data that may be shared with clones; each file then uses its own space.")
   private boolean clones;
 
+  @Option(
+      names = "--materialize",
+      description =
+          "Also copy imported data into the file system's bucket, so that the files no longer"
+              + " need their source. Each clone gets its own copy.")
+  private boolean materialize;
+
   @Override
   public Integer call() throws IOException {
     if (path == null) {
@@ -63,14 +73,16 @@ public final class CompactCommand extends PathArgumentCommand {
       try (ObjectStore store =
               reader.openBucket(
                   "use 'curvefs volume defrag " + fileSystem() + "' to defragment its files");
+          SourceBuckets sources = reads.openSources();
           MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
         reader.requireWriteAccess(meta);
         work =
             new TreeChunkCompactor(
                 reads,
                 store,
+                sources,
                 meta == null ? null : AbstractQuotaCommand.namespace(meta),
-                clones,
+                new TreeChunkCompactor.CompactionOptions(clones, materialize),
                 bars::showTask);
         work.run(find(reads, path));
       }
@@ -106,6 +118,7 @@ public final class CompactCommand extends PathArgumentCommand {
     }
     return described
         .with("copied_bytes", work.copiedBytes())
+        .with("materialized_bytes", work.materializedBytes())
         .with("before_objects", work.before().objects())
         .with("before_bytes", work.before().bytes())
         .with("after_objects", work.after().objects())
@@ -117,7 +130,9 @@ public final class CompactCommand extends PathArgumentCommand {
     for (TreeChunkCompactor.ChunkFailure failure : work.failures()) {
       InodeWithPaths file = failed.get(failure.file().value());
       if (file != null) {
-        System.out.printf("%s, at offset %d: %s%n", file, failure.offset(), failure.reason());
+        System.out.printf(
+            "%s, at offset %d: %s%n",
+            file, failure.offset(), TerminalEscaper.escape(failure.reason()));
       }
     }
     long rewritten = work.chunks(TreeChunkCompactor.ChunkOutcome.REWRITTEN);
@@ -137,6 +152,11 @@ public final class CompactCommand extends PathArgumentCommand {
           dryRun ? "would become" : "became",
           work.after().objects(),
           ByteSize.text((double) work.after().bytes()));
+    }
+    if (work.materializedBytes() > 0) {
+      System.out.printf(
+          "%s of imported data %s copied into the file system's bucket%n",
+          ByteSize.text((double) work.materializedBytes()), dryRun ? "would be" : "was");
     }
     printChunkCount(
         work.chunks(TreeChunkCompactor.ChunkOutcome.SHARED),

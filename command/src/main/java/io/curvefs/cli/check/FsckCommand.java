@@ -17,7 +17,8 @@ import picocli.CommandLine.Option;
     name = "fsck",
     description = {
       "Check a file system for missing data and allocation errors. In a bucket, every"
-          + " object that a file references must exist with the right length.",
+          + " object that a file references must exist with the right length, and every imported"
+          + " object must still be the version that was imported.",
       "On volumes, every allocated block must belong to exactly one file, reservation"
           + " or quarantine, and every block of a file must be allocated.",
       "The check is read-only and can run while the file system is in use. Exits with"
@@ -29,7 +30,9 @@ public final class FsckCommand extends FileSystemArgumentCommand {
 
   @Option(
       names = "--read",
-      description = "In a bucket, also read every object and verify its checksum.")
+      description =
+          "In a bucket, also read every object and verify its checksum, and read the first"
+              + " byte of every imported object.")
   private boolean read;
 
   @Override

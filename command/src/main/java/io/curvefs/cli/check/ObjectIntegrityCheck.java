@@ -12,6 +12,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import java.io.IOException;
@@ -77,6 +78,7 @@ public final class ObjectIntegrityCheck {
    * @param objects the objects that they reference
    * @param damaged the damaged objects, counted once per referencing chunk
    * @param damages the first {@link #DAMAGES_MAX} of them
+   * @param hasImports whether any file has imported extents, which this check ignores
    */
   public record BucketCheckResult(
       long files,
@@ -84,7 +86,8 @@ public final class ObjectIntegrityCheck {
       long bytes,
       long bytesRead,
       long damaged,
-      List<DamagedObject> damages) {}
+      List<DamagedObject> damages,
+      boolean hasImports) {}
 
   private enum ObjectCheckState {
     LISTED,
@@ -118,6 +121,7 @@ public final class ObjectIntegrityCheck {
   private long bytes;
   private long bytesRead;
   private long damaged;
+  private boolean hasImports;
 
   /**
    * Creates a check.
@@ -153,7 +157,8 @@ public final class ObjectIntegrityCheck {
         }
       }
     }
-    return new BucketCheckResult(files, objects, bytes, bytesRead, damaged, List.copyOf(damages));
+    return new BucketCheckResult(
+        files, objects, bytes, bytesRead, damaged, List.copyOf(damages), hasImports);
   }
 
   /**
@@ -233,6 +238,8 @@ public final class ObjectIntegrityCheck {
               Long last =
                   lastFiles.put(new InodeId(chunk.getInode()).partition(), chunk.getInode());
               files += last != null && last == chunk.getInode() ? 0 : 1;
+              hasImports |=
+                  chunk.getChunk().getExtentsList().stream().anyMatch(Extent::hasImported);
               FileObjectRange.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream()
                   .map(FileObjectRange::object)
                   .distinct()

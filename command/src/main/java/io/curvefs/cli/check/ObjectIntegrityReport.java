@@ -8,6 +8,7 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import java.io.IOException;
 import java.util.Comparator;
 import java.util.List;
@@ -25,6 +26,7 @@ record ObjectIntegrityReport(
     String fileSystem,
     ObjectIntegrityCheck.BucketCheckResult findings,
     List<InodeWithPaths> files,
+    SourceObjectCheckReport imports,
     boolean wereRead) {
   static ObjectIntegrityReport of(SessionlessFileSystemReader reader, boolean read)
       throws IOException {
@@ -39,12 +41,25 @@ record ObjectIntegrityReport(
           reads.fileSystem().getName(),
           findings,
           InodeWithPaths.all(reads, damaged, bars::showTask),
+          SourceObjectCheckReport.of(
+              reads,
+              findings.hasImports()
+                  ? checkSources(reads, read, bars)
+                  : SourceObjectCheck.SourceCheckResult.NO_IMPORTS,
+              bars::showTask),
           read);
     }
   }
 
+  private static SourceObjectCheck.SourceCheckResult checkSources(
+      UncachedMetadataReader reads, boolean read, ProgressLine bars) throws IOException {
+    try (SourceBuckets sources = reads.openSources()) {
+      return new SourceObjectCheck(reads, sources, read, bars::showTask).run();
+    }
+  }
+
   boolean isConsistent() {
-    return findings.damaged() == 0;
+    return findings.damaged() == 0 && imports.isConsistent();
   }
 
   private Map<Long, List<ObjectIntegrityCheck.DamagedObject>> byFile() {
@@ -56,26 +71,29 @@ record ObjectIntegrityReport(
   /** Returns the JSON output. */
   JsonObject toJson() {
     Map<Long, List<ObjectIntegrityCheck.DamagedObject>> damages = byFile();
-    return new JsonObject()
-        .with("file_system", fileSystem)
-        .with("sound", isConsistent())
-        .with("files", findings.files())
-        .with("objects", findings.objects())
-        .with("size_bytes", findings.bytes())
-        .with("read_bytes", findings.bytesRead())
-        .with("damaged_objects", findings.damaged())
-        .with(
-            "damaged_files",
-            files.stream()
-                .map(
-                    file ->
-                        file.toJson()
-                            .with(
-                                "objects",
-                                damages.getOrDefault(file.id(), List.of()).stream()
-                                    .map(ObjectIntegrityReport::toJson)
-                                    .toList()))
-                .toList());
+    JsonObject described =
+        new JsonObject()
+            .with("file_system", fileSystem)
+            .with("sound", isConsistent())
+            .with("files", findings.files())
+            .with("objects", findings.objects())
+            .with("size_bytes", findings.bytes())
+            .with("read_bytes", findings.bytesRead())
+            .with("damaged_objects", findings.damaged())
+            .with(
+                "damaged_files",
+                files.stream()
+                    .map(
+                        file ->
+                            file.toJson()
+                                .with(
+                                    "objects",
+                                    damages.getOrDefault(file.id(), List.of()).stream()
+                                        .map(ObjectIntegrityReport::toJson)
+                                        .toList()))
+                    .toList());
+    described.putAll(imports.toJson());
+    return described;
   }
 
   private static JsonObject toJson(ObjectIntegrityCheck.DamagedObject damage) {
@@ -104,22 +122,27 @@ record ObjectIntegrityReport(
     if (findings.damaged() > findings.damages().size()) {
       System.out.printf("and %d more%n", findings.damaged() - findings.damages().size());
     }
+    imports.printFindings();
     System.out.printf(
-        "%d files need %d objects of %s%n",
-        findings.files(), findings.objects(), ByteSize.text((double) findings.bytes()));
+        "%d files need %d objects of %s%s%n",
+        findings.files(),
+        findings.objects(),
+        ByteSize.text((double) findings.bytes()),
+        imports.totals());
     if (isConsistent()) {
       System.out.printf(
           "'%s' is consistent: every object exists, %s%n",
           fileSystem,
           wereRead
-              ? "and matches its checksum"
+              ? "and matches its checksum" + (findings.hasImports() ? " unless it is imported" : "")
               : "with the right length; --read verifies the data");
-    } else {
+    } else if (findings.damaged() > 0) {
       System.out.printf(
           "'%s' is NOT consistent: damaged objects: %d. Restore them in the bucket from a"
               + " backup or an older object version, or rewrite those files%n",
           fileSystem, findings.damaged());
     }
+    imports.printFixes();
   }
 
   private static String problem(ObjectIntegrityCheck.DamagedObject damage) {

@@ -15,6 +15,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.SliceCopier;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
@@ -22,6 +23,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
@@ -30,23 +32,34 @@ import java.util.Collections;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.Queue;
-import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.Set;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Rewrites each chunk of a tree into the fewest objects that hold its visible data. The data passes
  * through this host, and the metaservers delete the old objects. Concurrent writes take precedence
- * over the compacted data. Not thread-safe; single use.
+ * over the compacted data. Imported data stays in its source unless it is materialized. Not
+ * thread-safe; single use.
  */
 public final class TreeChunkCompactor {
   /** The maximum number of failures that are listed individually. All are counted. */
   private static final int FAILURES_MAX = 100;
 
-  /** Each thread buffers up to 20 MiB. */
-  private static final int THREADS = 4;
+  /** Small files need many requests in flight, because each waits for a GET and a PUT. */
+  private static final int THREADS = 64;
+
+  /** Limits the buffers of all threads. One chunk takes up to 24 MiB. */
+  private static final int MEMORY_BYTES = 96 << 20;
+
+  /** Failures that concern one object, so that other chunks can still be compacted. */
+  private static final Set<ObjectStoreException.Kind> OBJECT_FAILURES =
+      Set.of(
+          ObjectStoreException.Kind.NOT_FOUND,
+          ObjectStoreException.Kind.CORRUPT,
+          ObjectStoreException.Kind.CHANGED,
+          ObjectStoreException.Kind.ARCHIVED);
 
   private static final long COUNTER_MAX = 0xFFFF_FFFFL;
 
@@ -60,9 +73,17 @@ public final class TreeChunkCompactor {
     SHARED,
     /** Concurrently truncated, deleted or compacted. */
     CHANGED,
-    /** An object that it references is missing or damaged. */
+    /** An object that it references is missing or damaged, or has changed in its source. */
     FAILED
   }
+
+  /**
+   * Selects the chunks to rewrite besides the fragmented ones.
+   *
+   * @param clones also fragmented chunks of clones and their originals
+   * @param materialize all chunks with imported data, which is copied into the bucket
+   */
+  public record CompactionOptions(boolean clones, boolean materialize) {}
 
   /** A number of objects and their total size. */
   public record ObjectFootprint(long objects, long bytes) {
@@ -95,19 +116,21 @@ public final class TreeChunkCompactor {
       ObjectFootprint before,
       ObjectFootprint after,
       long copiedBytes,
+      long materializedBytes,
       @Nullable ChunkFailure failure) {
     static ChunkCompactionResult unchanged(ChunkOutcome result, ObjectFootprint stored) {
-      return new ChunkCompactionResult(result, stored, stored, 0, null);
+      return new ChunkCompactionResult(result, stored, stored, 0, 0, null);
     }
   }
 
   private final UncachedMetadataReader reads;
   private final ObjectStore store;
   private final @Nullable NamespaceClient namespace;
-  private final boolean includesShared;
+  private final CompactionOptions options;
   private final TaskProgressListener progress;
   private final String fsUuid;
-  private final Queue<SliceCopier> copies = new ConcurrentLinkedQueue<>();
+  private final SliceCopier copier;
+  private final Semaphore memory = new Semaphore(MEMORY_BYTES, true);
 
   /**
    * Starts at the current time, as the slice counters of mounts do, because a session ID may be
@@ -121,24 +144,26 @@ public final class TreeChunkCompactor {
   private ObjectFootprint after = new ObjectFootprint(0, 0);
   private long files;
   private long copiedBytes;
+  private long materializedBytes;
   private long total;
 
   /**
    * Creates a compaction.
    *
    * @param namespace a client with a session; null for a dry run
-   * @param includesShared whether to also rewrite the chunks of clones and their originals
    */
   public TreeChunkCompactor(
       UncachedMetadataReader reads,
       ObjectStore store,
+      SourceBuckets sources,
       @Nullable NamespaceClient namespace,
-      boolean includesShared,
+      CompactionOptions options,
       TaskProgressListener progress) {
     this.reads = reads;
     this.store = store;
     this.namespace = namespace;
-    this.includesShared = includesShared;
+    this.options = options;
+    this.copier = new SliceCopier(sources::read);
     this.progress = progress;
     this.fsUuid = reads.fileSystem().getUuid();
   }
@@ -163,6 +188,11 @@ public final class TreeChunkCompactor {
 
   public long copiedBytes() {
     return copiedBytes;
+  }
+
+  /** Returns the part of {@link #copiedBytes} that came from import sources. */
+  public long materializedBytes() {
+    return materializedBytes;
   }
 
   /** Returns the first {@link #FAILURES_MAX} failures. */
@@ -218,17 +248,21 @@ public final class TreeChunkCompactor {
       throws IOException {
     List<Extent> extents = chunk.getChunk().getExtentsList();
     List<Extent> visible = VisibleExtents.of(extents).flattened();
-    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+    boolean dropsImported = options.materialize && extents.stream().anyMatch(Extent::hasImported);
+    List<Extent> compacted = dropsImported ? visible : ImportedExtents.own(visible);
+    long bytes = length(compacted);
+    long imported = bytes - length(ImportedExtents.own(compacted));
     ObjectFootprint now = ObjectFootprint.of(extents);
     ObjectFootprint least =
         new ObjectFootprint((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
-    boolean needsCopy = !ObjectFootprint.of(visible).equals(least);
+    boolean needsCopy = imported > 0 || !ObjectFootprint.of(compacted).equals(least);
     NamespaceClient changing = namespace;
     ChunkCompactionResult expected =
-        new ChunkCompactionResult(ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, null);
-    if (now.equals(least)) {
+        new ChunkCompactionResult(
+            ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, imported, null);
+    if (!dropsImported && now.equals(least)) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
-    } else if (needsCopy && chunk.getChunk().getShared() && !includesShared) {
+    } else if (!dropsImported && needsCopy && chunk.getChunk().getShared() && !options.clones) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
     } else if (changing == null) {
       count(expected);
@@ -237,9 +271,14 @@ public final class TreeChunkCompactor {
           ReplaceExtents.newBuilder()
               .setInode(file.value())
               .setIndex(chunk.getIndex())
-              .addAllBefore(extents);
-      line.add(() -> rewrite(changing, replace, visible, expected));
+              .addAllBefore(extents)
+              .addAllAfter(dropsImported ? List.of() : ImportedExtents.underlay(extents));
+      line.add(() -> rewrite(changing, replace, compacted, expected));
     }
+  }
+
+  private static long length(List<Extent> extents) {
+    return extents.stream().mapToLong(Extent::getLength).sum();
   }
 
   private void count(ChunkCompactionResult done) {
@@ -247,6 +286,7 @@ public final class TreeChunkCompactor {
     before = before.plus(done.before);
     after = after.plus(done.after);
     copiedBytes += done.copiedBytes;
+    materializedBytes += done.materializedBytes;
     if (done.failure != null && failures.size() < FAILURES_MAX) {
       failures.add(done.failure);
     }
@@ -275,8 +315,7 @@ public final class TreeChunkCompactor {
       changing.compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
       return expected;
     } catch (ObjectStoreException e) {
-      if (e.kind() != ObjectStoreException.Kind.NOT_FOUND
-          && e.kind() != ObjectStoreException.Kind.CORRUPT) {
+      if (!OBJECT_FAILURES.contains(e.kind())) {
         throw e;
       }
       delete(written);
@@ -295,9 +334,13 @@ public final class TreeChunkCompactor {
   }
 
   private void copy(List<Extent> visible, SliceId slice) throws IOException {
-    SliceCopier copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopier::new);
-    copy.write(store, fsUuid, visible, slice, () -> {});
-    copies.add(copy); // not reused after a failure: a PUT may still be reading its buffer
+    int bytes = SliceCopier.memoryBytes(visible);
+    memory.acquireUninterruptibly(bytes); // every holder's requests have timeouts
+    try {
+      copier.write(store, fsUuid, visible, slice, () -> {});
+    } finally {
+      memory.release(bytes);
+    }
   }
 
   /**
@@ -315,6 +358,7 @@ public final class TreeChunkCompactor {
             ChunkOutcome.FAILED,
             stored,
             stored,
+            0,
             0,
             new ChunkFailure(file, (long) replace.getIndex() * ChunkLayout.CHUNK_BYTES, reason))
         : ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, stored);

@@ -178,7 +178,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
                 store.getVirtualHost()),
         fileSystem.getTrashSeconds(),
         rows.nextSession(),
-        parked == null ? null : parked.token());
+        parked == null ? null : parked.token(),
+        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());
   }
 
   private void printSummary(DumpSummary dumped, PrintStream report) {

@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.proto.Timestamp;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -12,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param bucket null for a file system on volumes
  * @param nextSession higher than every session ID of the source cluster
  * @param release the ID of the release of its objects; null if the file system still owned them
+ * @param sources the import sources
  */
 public record DumpHeader(
     String name,
@@ -21,9 +23,19 @@ public record DumpHeader(
     @Nullable DumpedBucket bucket,
     int trashSeconds,
     int nextSession,
-    @Nullable String release) {
-  /** The version of the dump format. */
-  static final int VERSION = 1;
+    @Nullable String release,
+    List<DumpedSource> sources) {
+  /** The latest version of the dump format, which adds imported files. */
+  static final int VERSION_MAX = 2;
+
+  public DumpHeader {
+    sources = List.copyOf(sources);
+  }
+
+  /** Returns the earliest version that can hold the dump, so that older releases can load it. */
+  int version() {
+    return sources.isEmpty() ? 1 : VERSION_MAX;
+  }
 
   /** The location of the objects. It never includes access keys. */
   public record DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {}

@@ -2,13 +2,17 @@ package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
@@ -38,6 +42,11 @@ final class DumpLineParser {
     }
   }
 
+  /** Parses an object within a line. */
+  private DumpLineParser(JsonNode json) {
+    this.json = json;
+  }
+
   boolean is(String type) {
     return type.equals(json.path("type").stringValue(""));
   }
@@ -54,16 +63,34 @@ final class DumpLineParser {
         uuid,
         text("cluster"),
         time("time"),
-        json.has("bucket")
-            ? new DumpHeader.DumpedBucket(
-                text("bucket"),
-                text("endpoint"),
-                text("region"),
-                text("addressing_style").equals("virtual"))
-            : null,
+        json.has("bucket") ? bucket() : null,
         (int) number("trash_seconds", Integer.MAX_VALUE),
         (int) number("next_session", Integer.MAX_VALUE),
-        json.has("release") ? matching(json.path("release"), "release", TOKEN) : null);
+        json.has("release") ? matching(json.path("release"), "release", TOKEN) : null,
+        json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList());
+  }
+
+  private DumpHeader.DumpedBucket bucket() {
+    return new DumpHeader.DumpedBucket(
+        text("bucket"),
+        text("endpoint"),
+        text("region"),
+        text("addressing_style").equals("virtual"));
+  }
+
+  private DumpedSource source() {
+    DumpedSource source =
+        new DumpedSource(
+            bucket(),
+            text("prefix"),
+            Arrays.stream(DumpedSource.CredentialKind.values())
+                .filter(kind -> kind.text().equals(text("credentials")))
+                .findAny()
+                .orElseThrow(() -> invalidValue("credentials")));
+    if (source.id() != number("id", Integer.MAX_VALUE)) {
+      throw new IllegalArgumentException("a source's id does not match its location");
+    }
+    return source;
   }
 
   DumpTotals totals() {
@@ -131,7 +158,35 @@ final class DumpLineParser {
       long length = number(span.path(1), "promised", ChunkLayout.FILE_BYTES_MAX - begin);
       extras.addPromisedBuilder().setBegin(begin).setEnd(begin + length);
     }
+    if (json.has("imported")) {
+      extras.setImported(new DumpLineParser(json.path("imported")).importRecord());
+    }
     return extras.build();
+  }
+
+  private ImportRecord importRecord() {
+    return ImportRecord.newBuilder()
+        .setKeyHash(hash("key_hash"))
+        .setVersionHash(hash("version_hash"))
+        .setModified(flag("modified"))
+        .setMaterialized(flag("materialized"))
+        .build();
+  }
+
+  private ImportedObject importedObject(int sliceLength) {
+    long size = number("size_bytes", ChunkLayout.FILE_BYTES_MAX);
+    String etag = text("etag");
+    if (!ObjectVersion.isUsableEtag(etag)) {
+      throw invalidValue("etag");
+    }
+    return ImportedObject.newBuilder()
+        .setSource((int) number("source", Integer.MAX_VALUE))
+        .setKey(text("key"))
+        .setSize(size)
+        .setEtag(etag)
+        .setVersionId(json.has("version_id") ? text("version_id") : "")
+        .setOffset(number("offset_bytes", size - sliceLength))
+        .build();
   }
 
   private List<DumpEntry.ChunkExtent> pieces() {
@@ -154,6 +209,9 @@ final class DumpLineParser {
               .setSlice(slice)
               .setSliceOffset(sliceOffset)
               .setSliceLength(sliceLength);
+      if (piece.has(5)) {
+        extent.setImported(new DumpLineParser(piece.path(5)).importedObject(sliceLength));
+      }
       pieces.add(new DumpEntry.ChunkExtent(ChunkLayout.chunkIndex(offset), extent.build()));
     }
     if (pieces.isEmpty() || pieces.size() > DumpEntry.ExtentsEntry.PIECES_MAX) {
@@ -175,6 +233,17 @@ final class DumpLineParser {
       throw invalidValue(key);
     }
     return value.stringValue();
+  }
+
+  private long hash(String key) {
+    return HexFormat.fromHexDigitsToLong(matching(json.path(key), key, TOKEN));
+  }
+
+  private boolean flag(String key) {
+    if (!json.path(key).isBoolean()) {
+      throw invalidValue(key);
+    }
+    return json.path(key).booleanValue();
   }
 
   private ByteString bytes(String key) {

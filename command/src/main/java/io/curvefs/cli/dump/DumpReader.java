@@ -98,10 +98,10 @@ public final class DumpReader {
       throw notADump(null);
     }
     try {
-      if (line.version() != DumpHeader.VERSION) {
+      if (line.version() < 1 || line.version() > DumpHeader.VERSION_MAX) {
         throw new IOException(
-            "%s is a dump of version %d, but this curvefs reads version %d: upgrade curvefs"
-                .formatted(source, line.version(), DumpHeader.VERSION));
+            "%s is a dump of version %d, but this curvefs reads versions 1 to %d: upgrade curvefs"
+                .formatted(source, line.version(), DumpHeader.VERSION_MAX));
       }
       counter.add(text);
       return line.header();

@@ -182,9 +182,14 @@ public final class DumpTreeImporter {
   private void leave(PendingInode node) throws IOException {
     if (node.namesLeft > 0) {
       linked.put(node.node.path(), node);
-    } else if (!node.hasFinalAttributes || node.node.inode().hasExtras()) {
+    } else if (!node.hasFinalAttributes || hasExtrasToSet(node.node.inode())) {
       schedule(node, () -> finish(node));
     }
+  }
+
+  /** The import record does not count, because every commit carries it. */
+  private static boolean hasExtrasToSet(Inode inode) {
+    return inode.getExtras().toBuilder().clearImported().build().getSerializedSize() > 0;
   }
 
   private void end() throws IOException {
@@ -277,13 +282,22 @@ public final class DumpTreeImporter {
     namespace.commit(commit, attributes(file).clearMtime().build());
   }
 
-  private static CommitExtents.Builder commit(PendingInode file) {
+  private CommitExtents.Builder commit(PendingInode file) {
     Inode inode = file.node.inode();
-    return CommitExtents.newBuilder()
-        .setInode(file.inode())
-        .setLength(inode.getLength())
-        .setMtime(inode.getMtime())
-        .setChanged(inode.getCtime());
+    CommitExtents.Builder commit =
+        CommitExtents.newBuilder()
+            .setInode(file.inode())
+            .setLength(inode.getLength())
+            .setMtime(inode.getMtime())
+            .setChanged(inode.getCtime());
+    return keepsImportRecord(inode)
+        ? commit.setImportRecord(inode.getExtras().getImported())
+        : commit;
+  }
+
+  /** A dump without sources loads into older clusters too, which cannot store the record. */
+  private boolean keepsImportRecord(Inode inode) {
+    return inode.getExtras().hasImported() && namespace.meta().supportsImports();
   }
 
   private static SetAttributes.Builder attributes(PendingInode node) {
@@ -302,7 +316,7 @@ public final class DumpTreeImporter {
   private void finish(PendingInode node) throws ErrorCodeException {
     Inode inode = node.node.inode();
     InodeExtras extras = inode.getExtras();
-    if (inode.getLength() > 0 && !node.hasExtents) {
+    if (!node.hasExtents && (inode.getLength() > 0 || keepsImportRecord(inode))) {
       namespace.commit(commit(node));
     }
     for (FileSpan span : extras.getPromisedList()) {

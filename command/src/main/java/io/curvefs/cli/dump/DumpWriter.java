@@ -5,6 +5,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import java.io.BufferedOutputStream;
@@ -36,23 +38,38 @@ public final class DumpWriter {
     this.out = new BufferedOutputStream(out, BUFFER_BYTES);
     JsonLineBuilder line =
         new JsonLineBuilder("curvefs_dump")
-            .raw("version", DumpHeader.VERSION)
+            .raw("version", header.version())
             .text("name", header.name())
             .text("uuid", header.uuid())
             .text("cluster", header.cluster())
             .text("time", DumpTextCodec.of(header.time()));
     DumpHeader.DumpedBucket bucket = header.bucket();
     if (bucket != null) {
-      line.text("bucket", bucket.name())
-          .text("endpoint", bucket.endpoint())
-          .text("region", bucket.region())
-          .text("addressing_style", bucket.virtualHost() ? "virtual" : "path");
+      addBucket(line, bucket);
     }
     line.raw("trash_seconds", header.trashSeconds()).raw("next_session", header.nextSession());
     if (header.release() != null) {
       line.text("release", header.release());
     }
+    if (!header.sources().isEmpty()) {
+      StringJoiner sources = new StringJoiner(",", "[", "]");
+      header.sources().forEach(source -> sources.add(source(source).toString()));
+      line.raw("sources", sources);
+    }
     counter.add(write(line));
+  }
+
+  private static void addBucket(JsonLineBuilder line, DumpHeader.DumpedBucket bucket) {
+    line.text("bucket", bucket.name())
+        .text("endpoint", bucket.endpoint())
+        .text("region", bucket.region())
+        .text("addressing_style", bucket.virtualHost() ? "virtual" : "path");
+  }
+
+  private static JsonLineBuilder source(DumpedSource source) {
+    JsonLineBuilder json = new JsonLineBuilder().raw("id", source.id());
+    addBucket(json, source.bucket());
+    return json.text("prefix", source.prefix()).text("credentials", source.credentials().text());
   }
 
   public void add(DumpEntry entry) throws IOException {
@@ -77,7 +94,7 @@ public final class DumpWriter {
 
   @CanIgnoreReturnValue
   private String write(JsonLineBuilder line) throws IOException {
-    String text = line.json + "}";
+    String text = line.toString();
     out.write(text.getBytes(StandardCharsets.UTF_8));
     out.write('\n');
     return text;
@@ -151,30 +168,63 @@ public final class DumpWriter {
                   spans.add("[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
       line.raw("promised", spans);
     }
+    if (extras.hasImported()) {
+      ImportRecord record = extras.getImported();
+      line.raw(
+          "imported",
+          new JsonLineBuilder()
+              .text("key_hash", HEX.toHexDigits(record.getKeyHash()))
+              .text("version_hash", HEX.toHexDigits(record.getVersionHash()))
+              .raw("modified", record.getModified())
+              .raw("materialized", record.getMaterialized()));
+    }
   }
 
   private static StringJoiner pieces(List<DumpEntry.ChunkExtent> pieces) {
     StringJoiner all = new StringJoiner(",", "[", "]");
     for (DumpEntry.ChunkExtent piece : pieces) {
       Extent extent = piece.extent();
-      all.add(
+      StringJoiner fields =
           new StringJoiner(",", "[", "]")
               .add(Long.toString(piece.offset()))
               .add(Integer.toString(extent.getLength()))
               .add('"' + HEX.toHexDigits(extent.getSlice()) + '"')
               .add(Integer.toString(extent.getSliceOffset()))
-              .add(Integer.toString(extent.getSliceLength()))
-              .toString());
+              .add(Integer.toString(extent.getSliceLength()));
+      if (extent.hasImported()) {
+        fields.add(importedObject(extent.getImported()).toString());
+      }
+      all.add(fields.toString());
     }
     return all;
   }
 
-  /** A JSON object without its closing brace. */
+  private static JsonLineBuilder importedObject(ImportedObject object) {
+    JsonLineBuilder json =
+        new JsonLineBuilder()
+            .raw("source", object.getSource())
+            .text("key", object.getKey())
+            .raw("size_bytes", object.getSize())
+            .text("etag", object.getEtag());
+    if (!object.getVersionId().isEmpty()) {
+      json.text("version_id", object.getVersionId());
+    }
+    return json.raw("offset_bytes", object.getOffset());
+  }
+
+  /** Builds a line, or an object within a line. */
   private static final class JsonLineBuilder {
-    final StringBuilder json = new StringBuilder(256);
+    private final StringBuilder json = new StringBuilder(256).append('{');
+
+    JsonLineBuilder() {}
 
     JsonLineBuilder(String type) {
-      json.append("{\"type\":\"").append(type).append('"');
+      text("type", type);
+    }
+
+    @Override
+    public String toString() {
+      return json + "}";
     }
 
     /**
@@ -184,7 +234,7 @@ public final class DumpWriter {
      */
     @CanIgnoreReturnValue
     JsonLineBuilder raw(String key, Object value) {
-      json.append(",\"").append(key).append("\":").append(value);
+      json.append(json.length() == 1 ? "\"" : ",\"").append(key).append("\":").append(value);
       return this;
     }
 

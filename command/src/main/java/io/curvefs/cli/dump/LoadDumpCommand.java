@@ -1,9 +1,12 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.cli.inspect.SourceCommandLines;
+import io.curvefs.cli.source.SourceRegistryClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalProgressBar;
@@ -120,7 +123,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                 .formatted(header.name()));
       }
       Routing cluster = client.route("", CommandTimeouts.SHORT_TIMEOUT);
-      if (!cluster.getOneHost()) {
+      if (!cluster.getOneHost() || (!header.sources().isEmpty() && !cluster.getImports())) {
         throw ObjectOwnershipClient.tooOld(null);
       }
       DetachedFileSystem left = findLeftover(client, header);
@@ -148,7 +151,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
               same != null ? same : createAndLoad(client, dump, store, left, notes);
           takeOwnership(client, whole, store, notes);
         }
-        printReport(dump, incompleteFiles, same != null);
+        printReport(dump, store, incompleteFiles, same != null);
       }
       return 0;
     }
@@ -339,6 +342,9 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
         throw new IOException("another load ran at the same time");
       }
       SliceIdReuseGuard.require(client, made, dump.objects());
+      for (DumpedSource source : dump.header().sources()) {
+        SourceRegistryClient.put(client, name, source.toSource());
+      }
       try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().lines())) {
         DumpTreeImporter.load(dump, meta, lines -> bar.show(lines, "lines"));
       }
@@ -381,14 +387,28 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
     new ObjectOwnershipClient(client, name).takeOwnership(whole.bucket, whole.fileSystem, store);
   }
 
-  private void printReport(DumpFile dump, List<String> incompleteFiles, boolean isTakenBack) {
+  private void printReport(
+      DumpFile dump, ObjectStoreConfig store, List<String> incompleteFiles, boolean isTakenBack) {
     DumpObjectReferences objects = dump.objects();
+    List<DumpedSource> withoutKeys =
+        dump.header().sources().stream()
+            .filter(source -> !isTakenBack && source.needsKeys(store))
+            .toList();
     if (json) {
       JsonOutput.print(
           DumpCommand.describe(file, name, dump.header(), dump.totals())
               .with("objects", objects.count())
               .with("missing_objects", objects.missing())
               .with("incomplete_files", incompleteFiles)
+              .with(
+                  "sources_without_keys",
+                  withoutKeys.stream()
+                      .map(
+                          source ->
+                              new JsonObject()
+                                  .with("url", source.url())
+                                  .with("endpoint", source.bucket().endpoint()))
+                      .toList())
               .with("taken_back", isTakenBack)
               .with("dry_run", dryRun));
       return;
@@ -403,6 +423,13 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           objects.missing(),
           incompleteFiles.size() < INCOMPLETE_FILES_LISTED_MAX ? "" : ", and perhaps more");
       incompleteFiles.forEach(path -> System.out.println("  " + TerminalEscaper.escape(path)));
+    }
+    if (!withoutKeys.isEmpty()) {
+      System.out.println(
+          "a dump has no keys for import sources; before reading imported files, set"
+              + " CURVEFS_SECRET_KEY and run:");
+      withoutKeys.forEach(
+          source -> System.out.println("  " + SourceCommandLines.setKeys(name, source.toSource())));
     }
   }
 }

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,11 +16,12 @@ import java.util.List;
  * @param objectOffset its offset in the object
  */
 public record FileObjectRange(long offset, int length, DataObjectKey object, int objectOffset) {
-  /** Returns the visible ranges of a chunk in order, without holes. */
+  /** Returns the visible ranges of a chunk in order, without holes and imported ranges. */
   public static List<FileObjectRange> of(String fsUuid, int index, Chunk chunk) {
     List<FileObjectRange> pieces = new ArrayList<>();
     long base = (long) index * ChunkLayout.CHUNK_BYTES;
-    for (Extent visible : VisibleExtents.of(chunk.getExtentsList()).flattened()) {
+    for (Extent visible :
+        ImportedExtents.own(VisibleExtents.of(chunk.getExtentsList()).flattened())) {
       int done = 0;
       while (done < visible.getLength()) {
         int block = (visible.getSliceOffset() + done) / ChunkLayout.BLOCK_BYTES;

@@ -41,10 +41,12 @@ import picocli.CommandLine.Parameters;
       "  curvefs info NAME /a.bin         a path within a file system",
       "  curvefs info NAME 68719476737    an inode",
       "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key,"
-          + " or its last component"
+          + " or its last component",
+      "  curvefs info NAME s3://datasets/a.bin    an imported object"
     })
 public final class InfoCommand extends PathArgumentCommand {
   private static final Pattern INODE = Pattern.compile("[0-9]+");
+  private static final String URL_SCHEME = "s3://";
 
   /** Accepts any prefix that tools put before a key, such as s3://bucket/. */
   private static final Pattern OBJECT =
@@ -72,7 +74,7 @@ public final class InfoCommand extends PathArgumentCommand {
       throw new IllegalArgumentException("option --pieces=" + piecesMax + " must be 0 or more");
     }
     if (target == null
-        && OBJECT.matcher(first).matches()
+        && (OBJECT.matcher(first).matches() || first.startsWith(URL_SCHEME))
         && Files.notExists(FileNameCodec.path(first))) {
       throw new IllegalArgumentException(
           "file system name missing for this object: use 'curvefs info NAME " + first + "'");
@@ -84,6 +86,15 @@ public final class InfoCommand extends PathArgumentCommand {
       Matcher object = OBJECT.matcher(target == null || target.startsWith("/") ? "" : target);
       if (object.matches()) {
         printObject(asked, key(asked.routing().getFileSystem(), object), bars);
+      } else if (target != null && target.startsWith(URL_SCHEME)) {
+        SourceObjectReport report =
+            SourceObjectReport.of(new UncachedMetadataReader(asked), target, bars::showTask);
+        bars.clear();
+        if (json) {
+          JsonOutput.print(report.toJson());
+        } else {
+          report.print();
+        }
       } else {
         UncachedMetadataReader reads = new UncachedMetadataReader(asked);
         InodeReport report =

@@ -11,6 +11,8 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Routing;
@@ -23,8 +25,11 @@ import io.curvefs.space.VolumeUri;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 
 /**
  * The output of {@code info} for an inode: its attributes and the locations of its metadata and
@@ -44,10 +49,13 @@ final class InodeReport {
   private long storedBytes;
   private boolean shared;
 
+  /** The bytes of the file that are read from each imported object, in file order. */
+  private final Map<ImportedObject, Long> importedBytes = new LinkedHashMap<>();
+
   /**
    * A contiguous range of the file.
    *
-   * @param place an object key or a volume URI
+   * @param place an object key, the URL of an imported object, or a volume URI
    * @param placeOffset the offset of the range in that object or volume
    */
   private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
@@ -80,15 +88,27 @@ final class InodeReport {
               objects++;
               storedBytes += length;
             });
+    List<ExtentLocation> inObjects = new ArrayList<>();
+    for (SourceObjectRange piece : SourceObjectRange.of(indexed.getIndex(), chunk)) {
+      importedBytes.merge(piece.object(), (long) piece.length(), Long::sum);
+      inObjects.add(
+          new ExtentLocation(
+              piece.offset(),
+              piece.length(),
+              describe(piece.object()).url(),
+              piece.objectOffset()));
+    }
     for (FileObjectRange piece :
         FileObjectRange.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
-      add(
+      inObjects.add(
           new ExtentLocation(
               piece.offset(),
               piece.length(),
               ObjectKeys.block(piece.object()),
               piece.objectOffset()));
     }
+    inObjects.sort(Comparator.comparingLong(ExtentLocation::offset));
+    inObjects.forEach(this::add);
     for (BlockExtent blocks : chunk.getBlocksList()) {
       long block = blocks.getAddress() & ((1L << VOLUME_SHIFT) - 1);
       add(
@@ -105,6 +125,23 @@ final class InodeReport {
     if (pieceCount++ < piecesMax) {
       pieces.add(piece);
     }
+  }
+
+  private SourceObjectDescription describe(ImportedObject object) {
+    return SourceObjectDescription.of(routing.getFileSystem(), object);
+  }
+
+  private long importedBytes() {
+    return importedBytes.values().stream().mapToLong(bytes -> bytes).sum();
+  }
+
+  /** Returns what has happened to a file since {@code curvefs import} created it. */
+  private String importState() {
+    ImportRecord record = inode.getExtras().getImported();
+    if (record.getModified()) {
+      return "modified";
+    }
+    return record.getMaterialized() ? "materialized" : "unchanged";
   }
 
   private String volume(long number) {
@@ -176,6 +213,12 @@ final class InodeReport {
         .withIf(isRegular && !isOnVolumes(), "objects", objects)
         .withIf(isRegular && !isOnVolumes(), "stored_bytes", storedBytes)
         .withIf(isRegular && !isOnVolumes(), "shared", shared)
+        .withIf(isRegular && !isOnVolumes(), "imported_bytes", importedBytes())
+        .withIf(inode.getExtras().hasImported(), "import_state", importState())
+        .withIf(
+            !importedBytes.isEmpty(),
+            "source_objects",
+            importedBytes.keySet().stream().map(object -> describe(object).toJson()).toList())
         .withIf(isRegular, "piece_count", pieceCount)
         .withIf(
             isRegular,
@@ -242,6 +285,12 @@ final class InodeReport {
                   FileSystemStatusReport.bucket(routing.getFileSystem()),
                   shared ? "; clones may share them" : ""));
     }
+    importedBytes.forEach(
+        (object, bytes) ->
+            printLine("imported", ByteSize.text((double) bytes) + " in " + describe(object)));
+    if (inode.getExtras().hasImported()) {
+      printLine("since import", importState());
+    }
     printPieces();
   }
 
@@ -250,7 +299,12 @@ final class InodeReport {
       TextTable table =
           new TextTable("OFFSET", "LENGTH", "AT", isOnVolumes() ? "OF VOLUME" : "OF OBJECT");
       pieces.forEach(
-          piece -> table.row(piece.offset, piece.length, piece.placeOffset, piece.place));
+          piece ->
+              table.row(
+                  piece.offset,
+                  piece.length,
+                  piece.placeOffset,
+                  TerminalEscaper.escape(piece.place)));
       System.out.print("\n" + table);
     }
     if (pieceCount > pieces.size()) {

@@ -7,6 +7,7 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -45,6 +46,8 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
       description = "Subdirectories to show per directory. Default: 20; all with --json")
   private @Nullable Integer top;
 
+  private boolean showsImported;
+
   @Override
   public Integer call() throws IOException {
     if (depth < 0 || depth > DEPTH_MAX) {
@@ -63,13 +66,17 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
       UncachedMetadataReader reads =
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
       sums = TreeUsage.of(reads, find(reads, path), depth, bars::showTask);
+      showsImported = sums.importedBytes() > 0;
     }
     if (json) {
       JsonObject described = new JsonObject().with("file_system", fileSystem());
       described.putAll(toJson(sums, displayPath(path), shownMax));
       JsonOutput.print(described);
     } else {
-      TextTable table = new TextTable("SIZE", "ALLOCATED", "FILES", "DIRECTORIES", "PATH");
+      TextTable table =
+          showsImported
+              ? new TextTable("SIZE", "ALLOCATED", "IMPORTED", "FILES", "DIRECTORIES", "PATH")
+              : new TextTable("SIZE", "ALLOCATED", "FILES", "DIRECTORIES", "PATH");
       addRows(table, sums, displayPath(path), shownMax);
       System.out.print(table);
     }
@@ -85,6 +92,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
         .with("path", path)
         .with("size_bytes", sums.bytes())
         .with("allocated_bytes", sums.allocatedBytes())
+        .with("imported_bytes", sums.importedBytes())
         .with("files", sums.files())
         .with("directories", sums.directories())
         .with(
@@ -95,7 +103,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
                 .toList());
   }
 
-  private static void addRows(TextTable table, TreeUsage sums, String path, int shownMax) {
+  private void addRows(TextTable table, TreeUsage sums, String path, int shownMax) {
     addRow(table, List.of(sums), path);
     List<TreeUsage> all = sums.subdirectories();
     all.stream()
@@ -109,12 +117,16 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     }
   }
 
-  private static void addRow(TextTable table, List<TreeUsage> some, String path) {
-    table.row(
-        ByteSize.text(some.stream().mapToDouble(TreeUsage::bytes).sum()),
-        ByteSize.text(some.stream().mapToDouble(TreeUsage::allocatedBytes).sum()),
-        some.stream().mapToLong(TreeUsage::files).sum(),
-        some.stream().mapToLong(TreeUsage::directories).sum(),
-        path);
+  private void addRow(TextTable table, List<TreeUsage> some, String path) {
+    List<Object> cells = new ArrayList<>();
+    cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::bytes).sum()));
+    cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::allocatedBytes).sum()));
+    if (showsImported) {
+      cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::importedBytes).sum()));
+    }
+    cells.add(some.stream().mapToLong(TreeUsage::files).sum());
+    cells.add(some.stream().mapToLong(TreeUsage::directories).sum());
+    cells.add(path);
+    table.row(cells.toArray());
   }
 }

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.Inode;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -18,6 +19,7 @@ public final class TreeUsage {
   private final List<TreeUsage> subdirectories = new ArrayList<>();
   private long bytes;
   private long allocatedBytes;
+  private long importedBytes;
   private long files;
   private long directories;
 
@@ -37,16 +39,17 @@ public final class TreeUsage {
       throws IOException {
     TreeUsage sums = new TreeUsage("", depth);
     if (top.getType() == FileType.DIRECTORY) {
-      new ParallelTreeLister<>(reads, new UsageVisitor(), progress)
+      new ParallelTreeLister<>(reads, new UsageVisitor(reads), progress)
           .walk(new InodeId(top.getId()), sums);
     } else {
-      sums.add(top);
+      sums.add(reads, List.of(top));
     }
     sums.addUp();
     return sums;
   }
 
-  private static final class UsageVisitor implements ParallelTreeLister.TreeVisitor<TreeUsage> {
+  private record UsageVisitor(UncachedMetadataReader reads)
+      implements ParallelTreeLister.TreeVisitor<TreeUsage> {
     @Override
     public TreeUsage directory(TreeUsage parent, ByteString name) {
       parent.directories++;
@@ -59,9 +62,36 @@ public final class TreeUsage {
     }
 
     @Override
-    public void files(TreeUsage parent, List<Inode> files) {
-      files.forEach(parent::add);
+    public void files(TreeUsage parent, List<Inode> files) throws IOException {
+      parent.add(reads, files);
     }
+  }
+
+  private void add(UncachedMetadataReader reads, List<Inode> some) throws IOException {
+    some.forEach(this::add);
+    if (reads.fileSystem().getSourcesCount() > 0) {
+      addImported(reads, some);
+    }
+  }
+
+  /**
+   * Reads the chunks of all files but unchanged imports, because any file can be a clone of one.
+   */
+  private void addImported(UncachedMetadataReader reads, List<Inode> some) throws IOException {
+    List<Inode> others = new ArrayList<>();
+    for (Inode file : some) {
+      ImportRecord record = file.getExtras().getImported();
+      if (file.getExtras().hasImported() && !record.getModified() && !record.getMaterialized()) {
+        importedBytes += file.getLength();
+      } else if (file.getType() == FileType.REGULAR && file.getAllocated() > 0) {
+        others.add(file);
+      }
+    }
+    reads.chunks(
+        others,
+        (file, chunk) ->
+            SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())
+                .forEach(range -> importedBytes += range.length()));
   }
 
   private void add(Inode file) {
@@ -84,6 +114,7 @@ public final class TreeUsage {
       below.addUp();
       bytes = saturatedAdd(bytes, below.bytes);
       allocatedBytes += below.allocatedBytes;
+      importedBytes += below.importedBytes;
       files += below.files;
       directories += below.directories;
     }
@@ -104,6 +135,11 @@ public final class TreeUsage {
   /** Returns the total length of the regular files, excluding holes. */
   public long allocatedBytes() {
     return allocatedBytes;
+  }
+
+  /** Returns the bytes of the regular files that are stored only in import sources. */
+  public long importedBytes() {
+    return importedBytes;
   }
 
   /** Returns the number of non-directory inodes. */

@@ -5,6 +5,9 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
@@ -63,6 +66,12 @@ public final class UncachedMetadataReader {
 
   public FileSystem fileSystem() {
     return reader.routing().getFileSystem();
+  }
+
+  /** Opens the file system's import sources. The caller must close them. */
+  public SourceBuckets openSources() {
+    return new SourceBuckets(
+        this::fileSystem, S3ConnectionLimits.DEFAULTS, new ObjectStoreMetrics());
   }
 
   /** Returns the data groups of the file system. */

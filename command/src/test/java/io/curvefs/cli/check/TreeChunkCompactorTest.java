@@ -11,6 +11,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
@@ -58,13 +59,15 @@ class TreeChunkCompactorTest extends InspectionFixture {
                   assertThat(!method.getName().equals("putAndWait") || meanwhile.holds()).isTrue();
                   return result;
                 });
-    try (MetaClient meta = cluster.connect(fileSystem)) {
+    try (MetaClient meta = cluster.connect(fileSystem);
+        SourceBuckets sources = reads.openSources()) {
       TreeChunkCompactor work =
           new TreeChunkCompactor(
               reads,
               interrupted,
+              sources,
               new NamespaceClient(meta, MetaOptions.DEFAULTS),
-              false,
+              new TreeChunkCompactor.CompactionOptions(false, false),
               TaskProgressListener.NONE);
       work.run(reads.inode(file));
       return work;

@@ -49,6 +49,15 @@ class DumpFormatTest {
       {"type":"end","lines":12,"inodes":8,"directories":2,"files":1,"length_bytes":73400320,"sha256":"f48597579feb3d683d49a5cf90f78adea94369ca0930d69e65fdab5cbbdba3c1"}
       """;
 
+  private static final String GOLDEN_WITH_IMPORTS =
+      """
+      {"type":"curvefs_dump","version":2,"name":"train","uuid":"3fa85f64-5717-4562-b3fc-2c963f66afa6","cluster":"0f8fad5b-d9cb-469f-a165-70867728950e","time":"2027-01-15T08:00:00.000000005Z","bucket":"data","endpoint":"http://s3:9000","region":"us-east-1","addressing_style":"path","trash_seconds":0,"next_session":77,"sources":[{"id":2016823679,"bucket":"datasets","endpoint":"https://other","region":"eu-west-1","addressing_style":"virtual","prefix":"image net/","credentials":"keys"}]}
+      {"type":"directory","path":"/","mode":"0640","uid":5,"gid":6,"atime":"2027-01-15T08:00:00.000000005Z","mtime":"2027-01-15T08:00:00Z","ctime":"2027-01-15T08:00:00.500Z"}
+      {"type":"file","path":"/f","mode":"0640","uid":5,"gid":6,"atime":"2027-01-15T08:00:00.000000005Z","mtime":"2027-01-15T08:00:00Z","ctime":"2027-01-15T08:00:00.500Z","length_bytes":73400320,"imported":{"key_hash":"fffffffffffffffe","version_hash":"0000000000000003","modified":true,"materialized":false}}
+      {"type":"extents","path":"/f","extents":[[0,100,"0000005a00000001",20,300],[67108864,100,"0000005a00000002",20,300,{"source":2016823679,"key":"a/\\"数\\u000a","size_bytes":6442450944,"etag":"abc-2","version_id":"v1","offset_bytes":5368709120}]]}
+      {"type":"end","lines":4,"inodes":2,"directories":1,"files":1,"length_bytes":73400320,"sha256":"8166293504f8e289e7f111f4c30dde7050cf599e32fc599c597b97396a6a285c"}
+      """;
+
   private static final Timestamp TIME =
       Timestamp.newBuilder().setSeconds(1_800_000_000).setNanos(5).build();
 
@@ -61,7 +70,8 @@ class DumpFormatTest {
           new DumpHeader.DumpedBucket("data", "http://s3:9000", "us-east-1", false),
           86_400,
           77,
-          "00112233aabbccdd");
+          "00112233aabbccdd",
+          List.of());
 
   private static final ByteString ACL =
       ByteString.fromHex(
@@ -118,6 +128,52 @@ class DumpFormatTest {
   }
 
   @Test
+  void version_2_with_imported_files_is_frozen() throws IOException {
+    DumpedSource source =
+        new DumpedSource(
+            new DumpHeader.DumpedBucket("datasets", "https://other", "eu-west-1", true),
+            "image net/",
+            DumpedSource.CredentialKind.KEYS);
+    DumpHeader header =
+        new DumpHeader(
+            "train",
+            HEADER.uuid(),
+            HEADER.cluster(),
+            TIME,
+            HEADER.bucket(),
+            0,
+            77,
+            null,
+            List.of(source));
+    Inode.Builder file = inode(FileType.REGULAR).setLength(70 << 20);
+    file.getExtrasBuilder().getImportedBuilder().setKeyHash(-2).setVersionHash(3).setModified(true);
+    Extent.Builder imported = piece(1, 0, SLICE + 1).extent().toBuilder();
+    imported
+        .getImportedBuilder()
+        .setSource(source.id())
+        .setKey("a/\"\u6570\n")
+        .setSize(6L << 30)
+        .setEtag("abc-2")
+        .setVersionId("v1")
+        .setOffset(5L << 30);
+    List<DumpEntry> entries =
+        List.of(
+            ROOT,
+            node("/f", file),
+            extents("/f", piece(0, 0, SLICE), new DumpEntry.ChunkExtent(1, imported.build())));
+    byte[] golden = GOLDEN_WITH_IMPORTS.getBytes(UTF_8);
+
+    assertThat(new String(write(header, entries), UTF_8)).isEqualTo(GOLDEN_WITH_IMPORTS);
+    assertThat(read(golden)).isEqualTo(entries);
+    assertThat(reader(golden).header()).isEqualTo(header);
+    assertRefused(
+        GOLDEN_WITH_IMPORTS.replace("https://other", "https://moved").getBytes(UTF_8),
+        "does not match its location");
+    assertRefused(
+        GOLDEN_WITH_IMPORTS.replace("6442450944", "5368709121").getBytes(UTF_8), "'offset_bytes'");
+  }
+
+  @Test
   void what_editors_and_gzip_make_of_it_reads_the_same() throws IOException {
     assertThat(read(("\uFEFF" + GOLDEN.replace("\n", " \r\n\r\n")).getBytes(UTF_8)))
         .isEqualTo(ENTRIES);
@@ -151,7 +207,7 @@ class DumpFormatTest {
   void what_is_no_whole_dump_is_named_for_what_it_is() {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
-    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":2").getBytes(UTF_8), "upgrade");
+    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":3").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused("CURVEFSB\0\0".getBytes(UTF_8), "curvefs restore");
     assertRefused("{\"Setting\": {}}\n".getBytes(UTF_8), "is not a dump");
@@ -256,8 +312,12 @@ class DumpFormatTest {
   }
 
   private static byte[] write(List<DumpEntry> entries) throws IOException {
+    return write(HEADER, entries);
+  }
+
+  private static byte[] write(DumpHeader header, List<DumpEntry> entries) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-    DumpWriter writer = new DumpWriter(bytes, HEADER);
+    DumpWriter writer = new DumpWriter(bytes, header);
     for (DumpEntry entry : entries) {
       writer.add(entry);
     }

@@ -180,7 +180,8 @@ class DumpSnapshotRowStoreTest {
       DumpWriter writer =
           new DumpWriter(
               bytes,
-              new DumpHeader("a", uuid, uuid, Timestamp.getDefaultInstance(), null, 0, 0, null));
+              new DumpHeader(
+                  "a", uuid, uuid, Timestamp.getDefaultInstance(), null, 0, 0, null, List.of()));
       new TreeDumper(cut.resolveTransactions(), writer, TerminalProgressBar.NONE).write();
       writer.end();
     }

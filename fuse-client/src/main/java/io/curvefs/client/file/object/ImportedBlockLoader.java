@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -16,7 +17,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,8 +24,6 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 public final class ImportedBlockLoader implements CacheMissBlockLoader {
-  private static final Pattern SHELL_WORD = Pattern.compile("[\\w@%+=:,./-]+");
-
   private final MetaClient meta;
   private final SourceBuckets sources;
   private final CacheMissBlockLoader ownBlocks;
@@ -106,7 +104,7 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
     String directory =
         ImportSources.url(source)
             + object.getKey().substring(0, object.getKey().lastIndexOf('/') + 1);
-    String refresh = "curvefs import " + quoted(directory) + " DIRECTORY";
+    String refresh = "curvefs import " + ShellQuoter.quote(directory) + " DIRECTORY";
     return switch (why.kind()) {
       case CHANGED ->
           "%s has changed since it was imported: run `%s` on the file's directory to refresh it"
@@ -124,16 +122,9 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
                   url,
                   why.getMessage(),
                   meta.fileSystem().getName(),
-                  quoted(ImportSources.url(source)));
+                  ShellQuoter.quote(ImportSources.url(source)));
       case ARCHIVED, UNREACHABLE, OVERLOADED, CORRUPT, REJECTED ->
           "cannot read %s: %s".formatted(url, why.getMessage());
     };
-  }
-
-  /** Quotes an argument, so that the suggested command is safe to paste into a shell. */
-  private static String quoted(String argument) {
-    return SHELL_WORD.matcher(argument).matches()
-        ? argument
-        : "'" + argument.replace("'", "'\\''") + "'";
   }
 }

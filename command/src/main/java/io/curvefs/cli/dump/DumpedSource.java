@@ -1,0 +1,78 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.slice.ImportSources;
+import java.util.Locale;
+
+/** An import source in a dump. It never includes access keys. */
+public record DumpedSource(
+    DumpHeader.DumpedBucket bucket, String prefix, CredentialKind credentials) {
+  /** How the source was accessed. */
+  public enum CredentialKind {
+    /** Keys stored in the metaservers, which must be given again after a load. */
+    KEYS,
+    /** The keys of the file system's own bucket. */
+    INHERITED,
+    /** The AWS credential chain of each process. */
+    CHAIN,
+    ANONYMOUS;
+
+    String text() {
+      return name().toLowerCase(Locale.ROOT);
+    }
+  }
+
+  static DumpedSource of(ImportSource source) {
+    ObjectStoreConfig store = source.getStore();
+    return new DumpedSource(
+        new DumpHeader.DumpedBucket(
+            store.getBucket(), store.getEndpoint(), store.getRegion(), store.getVirtualHost()),
+        source.getPrefix(),
+        credentials(source));
+  }
+
+  private static CredentialKind credentials(ImportSource source) {
+    if (source.getAnonymous()) {
+      return CredentialKind.ANONYMOUS;
+    }
+    if (source.getInheritsKeys()) {
+      return CredentialKind.INHERITED;
+    }
+    return source.getStore().getAccessKey().isEmpty() ? CredentialKind.CHAIN : CredentialKind.KEYS;
+  }
+
+  /** Whether the source's keys must be given again after a load into this bucket. */
+  boolean needsKeys(ObjectStoreConfig own) {
+    return switch (credentials) {
+      case KEYS -> true;
+      case INHERITED -> !ImportSources.isSameEndpoint(own.getEndpoint(), bucket.endpoint());
+      case CHAIN, ANONYMOUS -> false;
+    };
+  }
+
+  /** Returns the id by which extents refer to the source, in any file system. */
+  int id() {
+    return ImportSources.id(bucket.endpoint(), bucket.name(), prefix);
+  }
+
+  String url() {
+    return ImportSources.url(toSource());
+  }
+
+  /** Returns the source to register, without keys. */
+  ImportSource toSource() {
+    return ImportSource.newBuilder()
+        .setId(id())
+        .setStore(
+            ObjectStoreConfig.newBuilder()
+                .setBucket(bucket.name())
+                .setEndpoint(bucket.endpoint())
+                .setRegion(bucket.region())
+                .setVirtualHost(bucket.virtualHost()))
+        .setPrefix(prefix)
+        .setAnonymous(credentials == CredentialKind.ANONYMOUS)
+        .setInheritsKeys(credentials == CredentialKind.INHERITED)
+        .build();
+  }
+}
