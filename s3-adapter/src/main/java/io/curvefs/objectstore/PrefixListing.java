@@ -15,7 +15,7 @@ public interface PrefixListing {
    * Where a page starts.
    *
    * @param after a key, which need not exist; empty for the beginning
-   * @param token the store's own continuation, or empty
+   * @param token the store's own continuation after that key, or empty
    */
   record Position(String after, String token) {
     public static Position after(String key) {

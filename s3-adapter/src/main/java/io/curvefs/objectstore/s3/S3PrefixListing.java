@@ -1,11 +1,14 @@
 package io.curvefs.objectstore.s3;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.PrefixListing;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.SourceObject;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -64,7 +67,7 @@ public final class S3PrefixListing implements PrefixListing, AutoCloseable {
       if (!VERSIONED.matcher(new String(state, StandardCharsets.UTF_8)).find()) {
         return false;
       }
-      list(Position.after(""), 1);
+      listVersions(Position.after(""), 1);
       return true;
     } catch (ObjectStoreException e) {
       if (e.kind() == Kind.UNREACHABLE || e.kind() == Kind.OVERLOADED) {
@@ -76,34 +79,84 @@ public final class S3PrefixListing implements PrefixListing, AutoCloseable {
 
   @Override
   public Page list(Position from, int limit) throws ObjectStoreException {
-    SortedMap<String, String> query = new TreeMap<>();
-    query.put(versions ? "versions" : "list-type", versions ? "" : "2");
+    SortedMap<String, String> query = new TreeMap<>(Map.of("list-type", "2"));
+    if (!from.token().isEmpty()) {
+      query.put("continuation-token", from.token());
+    } else if (!from.after().isEmpty()) {
+      query.put("start-after", from.after());
+    }
+    ListObjectsResult page = request(query, limit);
+    List<SourceObject> objects = page.sourceObjects();
+    Position next =
+        new Position(
+            objects.isEmpty() ? from.after() : objects.get(objects.size() - 1).key(),
+            Objects.requireNonNullElse(page.next(), ""));
+    return new Page(
+        versions && !objects.isEmpty() ? withVersionIds(objects, from.after()) : objects,
+        page.more() ? next : null);
+  }
+
+  /**
+   * Adds the ids from a listing of versions. That listing never decides which objects exist,
+   * because some stores, such as SeaweedFS 4.18, leave keys out of it.
+   *
+   * @param after a key that precedes the objects
+   */
+  private List<SourceObject> withVersionIds(List<SourceObject> objects, String after)
+      throws ObjectStoreException {
+    Map<String, SourceObject> byKey = new LinkedHashMap<>();
+    objects.forEach(object -> byKey.put(object.key(), object));
+    String last = objects.get(objects.size() - 1).key();
+    Position from = Position.after(after);
+    for (int limit = objects.size(); ; limit = PAGE_OBJECTS_MAX) {
+      ListObjectsResult page = listVersions(from, limit);
+      for (SourceObject current : page.sourceObjects()) {
+        byKey.computeIfPresent(
+            current.key(),
+            (key, listed) -> listed.etag().equals(current.etag()) ? current : listed);
+      }
+      Position next = new Position(page.nextKey(), Objects.requireNonNullElse(page.next(), ""));
+      if (!page.more()
+          || next.equals(from)
+          || compare(next.after(), from.after()) < 0
+          || compare(next.after(), last) >= 0) {
+        return List.copyOf(byKey.values());
+      }
+      from = next;
+    }
+  }
+
+  private static int compare(String key, String other) {
+    return Arrays.compareUnsigned(
+        key.getBytes(StandardCharsets.UTF_8), other.getBytes(StandardCharsets.UTF_8));
+  }
+
+  @CanIgnoreReturnValue
+  private ListObjectsResult listVersions(Position from, int limit) throws ObjectStoreException {
+    SortedMap<String, String> query = new TreeMap<>(Map.of("versions", ""));
+    if (!from.after().isEmpty()) {
+      query.put("key-marker", from.after());
+    }
+    if (!from.token().isEmpty()) {
+      query.put("version-id-marker", from.token());
+    }
+    return request(query, limit);
+  }
+
+  private ListObjectsResult request(SortedMap<String, String> query, int limit)
+      throws ObjectStoreException {
     query.put("encoding-type", "url");
     query.put("max-keys", Integer.toString(limit));
     query.put("prefix", prefix);
-    if (!from.after().isEmpty()) {
-      query.put(versions ? "key-marker" : "start-after", from.after());
-    }
-    if (!from.token().isEmpty()) {
-      query.put(versions ? "version-id-marker" : "continuation-token", from.token());
-    }
     String doing = "listing '" + prefix + "'";
     ListObjectsResult page = store.call(doing, (http, timeLeft) -> http.list(query, timeLeft));
-    List<SourceObject> objects = page.sourceObjects();
-    for (SourceObject object : objects) {
+    for (SourceObject object : page.sourceObjects()) {
       if (!object.key().startsWith(prefix)) {
         throw new ObjectStoreException(
             Kind.REJECTED, doing + " failed: the store sent a key outside the prefix");
       }
     }
-    if (!page.more()) {
-      return new Page(objects, null);
-    }
-    Position next = new Position(page.nextKey(), Objects.requireNonNullElse(page.next(), ""));
-    if (next.equals(Position.after(""))) {
-      next = objects.isEmpty() ? from : Position.after(objects.get(objects.size() - 1).key());
-    }
-    return new Page(objects, next);
+    return page;
   }
 
   @Override

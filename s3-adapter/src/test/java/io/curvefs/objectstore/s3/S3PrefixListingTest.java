@@ -88,6 +88,25 @@ class S3PrefixListingTest {
   }
 
   @Test
+  void an_object_that_the_listing_of_versions_leaves_out_is_still_listed() throws IOException {
+    bucket.enableVersioning();
+    bucket.put(PREFIX + "a", "1");
+    s3.beforeRequest(
+        request -> {
+          if (request.query().containsKey("versions")) {
+            bucket.delete(PREFIX + "b");
+          } else {
+            bucket.put(PREFIX + "b", "1");
+          }
+        });
+
+    Map<String, SourceObject> found = list();
+
+    assertThat(found).containsOnlyKeys("a", "b");
+    assertThat(found.get("a").versionId()).isNotEmpty();
+  }
+
+  @Test
   void a_key_that_is_not_utf8_is_marked() {
     String xml =
         "<ListBucketResult><Contents><Key>%E9</Key></Contents><Contents><Key>%EF%BF%BD</Key>"
