@@ -43,7 +43,7 @@ class ImportTest {
   private MemoryBucket bucket;
   private final String bucketName = "datasets" + ++number;
   private final String url = "s3://" + bucketName + "/set";
-  private final Path destination = mount.path("imports/" + number);
+  private Path destination = mount.path("imports/" + number);
 
   @BeforeAll
   static void mount() {
@@ -141,6 +141,16 @@ class ImportTest {
     String meta = "--meta=" + SharedCluster.get().addresses();
     assertThat(InProcessCommand.curvefs("source", "list", mount.fileSystem(), meta).ok().out())
         .doesNotContain(url);
+  }
+
+  @Test
+  void the_root_of_a_mount_can_be_the_destination() {
+    bucket.put("set/top", "1");
+    destination = mount.root();
+
+    importWithKeys("--delete").ok();
+
+    assertThat(mount.path("top")).hasContent("1");
   }
 
   @Test

@@ -52,7 +52,8 @@ public final class MountTable {
 
     /** Translates a path below the mount point to the path from the mount's root. */
     private Path inFileSystem(Path path) {
-      return FileNameCodec.path(root).resolve(path.subpath(depth(), path.getNameCount()));
+      Path top = FileNameCodec.path(root);
+      return path.equals(point) ? top : top.resolve(path.subpath(depth(), path.getNameCount()));
     }
 
     private int depth() {
