@@ -93,8 +93,8 @@ class MetadataCacheSizeTest {
   }
 
   @Test
-  void an_imported_file_takes_at_most_230_bytes() {
-    assertThat(heapPerFile(1_000, true)).isBetween(100L, 230L);
+  void an_imported_file_takes_at_most_220_bytes() {
+    assertThat(heapPerFile(1_000, true)).isBetween(100L, 220L);
   }
 
   private Inode importedInode(int file) {
