@@ -110,13 +110,9 @@ final class S3FailureClassifier {
     return response != null && VIRTUAL_HOST_CODES.contains(code(response));
   }
 
-  /**
-   * Whether a version is gone, or may not be requested by its id. A version never changes, so a
-   * failed If-Match also means that it is gone.
-   */
+  /** Whether a version is gone, or may not be requested by its id. */
   static boolean isVersionUnavailable(AwsServiceException response) {
     return response.statusCode() == 404
-        || response.statusCode() == 412
         || (response.statusCode() == 403 && !code(response).equals(ARCHIVED_CODE));
   }
 

@@ -21,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param imported the expected version of an imported object; null for our own immutable objects,
  *     which have a checksum instead
+ * @param sendsIfMatch whether the request names the expected ETag; the response's is checked anyway
  */
 record S3GetBodyReader(
     long objectLength,
@@ -28,6 +29,7 @@ record S3GetBodyReader(
     int length,
     List<ByteBuffer> into,
     @Nullable ObjectVersion imported,
+    boolean sendsIfMatch,
     ObjectStoreMetrics metrics) {
 
   S3GetBodyReader {
@@ -36,6 +38,10 @@ record S3GetBodyReader(
     if (length < 1 || room != length) {
       throw new IllegalArgumentException("buffers of " + room + " bytes for a range of " + length);
     }
+  }
+
+  S3GetBodyReader withoutIfMatch() {
+    return new S3GetBodyReader(objectLength, offset, length, into, imported, false, metrics);
   }
 
   private boolean whole() {
@@ -52,7 +58,7 @@ record S3GetBodyReader(
     if (!whole()) {
       headers.put("range", "bytes=" + offset + "-" + lastByte());
     }
-    if (imported != null) {
+    if (imported != null && sendsIfMatch) {
       headers.put("if-match", '"' + imported.etag() + '"');
     }
     return headers;

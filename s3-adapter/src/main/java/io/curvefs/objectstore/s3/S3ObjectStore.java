@@ -151,7 +151,8 @@ public final class S3ObjectStore implements ObjectStore {
   @Override
   public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
       throws ObjectStoreException {
-    S3GetBodyReader reader = new S3GetBodyReader(objectLength, offset, length, into, null, metrics);
+    S3GetBodyReader reader =
+        new S3GetBodyReader(objectLength, offset, length, into, null, false, metrics);
     read(key, (http, timeLeft) -> http.get(key, "", reader, timeLeft));
   }
 

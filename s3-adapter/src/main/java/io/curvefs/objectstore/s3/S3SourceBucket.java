@@ -42,7 +42,7 @@ public final class S3SourceBucket implements SourceBucket {
       throws ObjectStoreException {
     int length = Math.toIntExact(into.stream().mapToLong(ByteBuffer::remaining).sum());
     S3GetBodyReader reader =
-        new S3GetBodyReader(object.bytes(), offset, length, into, object, metrics());
+        new S3GetBodyReader(object.bytes(), offset, length, into, object, true, metrics());
     store.read(object.key(), (http, timeLeft) -> get(http, object, reader, timeLeft));
   }
 
@@ -57,7 +57,7 @@ public final class S3SourceBucket implements SourceBucket {
     long deadline = System.nanoTime() + timeLeft.toNanos();
     if (!object.versionId().isEmpty()) {
       try {
-        return http.get(object.key(), object.versionId(), reader, timeLeft);
+        return getVersion(http, object, reader, deadline);
       } catch (AwsServiceException e) {
         if (!S3FailureClassifier.isVersionUnavailable(e)) {
           throw e;
@@ -74,6 +74,20 @@ public final class S3SourceBucket implements SourceBucket {
             e);
       }
       throw e;
+    }
+  }
+
+  /** SeaweedFS compares If-Match with the current version, even if another one is requested. */
+  private static int getVersion(
+      S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, long deadline)
+      throws IOException {
+    try {
+      return http.get(object.key(), object.versionId(), reader, until(deadline));
+    } catch (AwsServiceException e) {
+      if (e.statusCode() != 412) {
+        throw e;
+      }
+      return http.get(object.key(), object.versionId(), reader.withoutIfMatch(), until(deadline));
     }
   }
 

@@ -136,6 +136,22 @@ class S3SourceBucketTest {
   }
 
   @Test
+  void an_old_version_is_read_where_if_match_is_compared_with_the_current_one() throws IOException {
+    objects.enableVersioning();
+    ObjectVersion first = versionOf(objects.put("k", "first"));
+    String current = objects.put("k", "other").versionId();
+    s3.beforeRequest(
+        request -> {
+          if (request.headers().containsKey("if-match")) {
+            throw new S3ErrorResponse(412, "PreconditionFailed");
+          }
+        });
+    assertThat(text(first)).isEqualTo("first");
+    assertThat(failure(new ObjectVersion("k", 5, first.etag(), current), 0, 5))
+        .isEqualTo(Kind.CHANGED);
+  }
+
+  @Test
   void a_version_stays_readable_until_it_is_deleted() throws IOException {
     objects.enableVersioning();
     ObjectVersion first = versionOf(objects.put("k", "first"));
