@@ -324,7 +324,8 @@ class ImportedReadTest extends OnLocalMount {
         case 4 -> overwritesInFlight.set(true);
         case 5 -> mount.dropCaches();
         case 6, 7, 8 -> refresh(name);
-        case 9, 10, 11 -> open(name);
+        case 9, 10 -> open(name);
+        case 11 -> refreshUnderReader(name, random);
         default -> {
           if (!open.isEmpty()) {
             check(open.get(random.nextInt(open.size())), random);
@@ -368,6 +369,20 @@ class ImportedReadTest extends OnLocalMount {
       if (open.size() > 4) {
         vfs.release(open.remove(0).handle);
       }
+    }
+
+    /** Replaces a file that was just read and is still open, which random steps rarely line up. */
+    private void refreshUnderReader(String name, Random random) throws IOException {
+      put(name, random.nextBoolean() ? SIZES[0] : SIZES[2], versions.incrementAndGet());
+      refresh(name);
+      open(name);
+      OpenFile reader = open.get(open.size() - 1);
+      check(reader, random);
+      overwrite(ImportedDataset.PREFIX + name);
+      refresh(name);
+      open(name);
+      check(open.get(open.size() - 1), random);
+      check(reader, random);
     }
 
     private void check(OpenFile reader, Random random) throws IOException {
