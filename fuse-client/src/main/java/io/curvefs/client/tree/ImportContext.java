@@ -19,7 +19,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-/** What the parts of an import job share. Paths are relative to the destination. Thread-safe. */
+/** The shared state of an import job. Paths are relative to the destination. Thread-safe. */
 final class ImportContext {
   static final String CHANGED_LOCALLY = "the file was changed locally";
 
@@ -35,7 +35,7 @@ final class ImportContext {
   /** The files and directories that the listing accounts for. */
   final InodeBitmap listed = new InodeBitmap();
 
-  /** What a dry run would have removed by now. */
+  /** The inodes that a dry run would have removed by now. */
   final InodeBitmap wouldRemove = new InodeBitmap();
 
   ImportContext(TreeJobContext job, TreeServices mount, ImportTree request, ImportSource source) {

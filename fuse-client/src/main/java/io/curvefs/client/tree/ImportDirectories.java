@@ -84,7 +84,9 @@ final class ImportDirectories {
         context.namespace.batches().names(context.job.directory(), ByteString.EMPTY, 1);
     // An empty destination is as good as a new one: no name needs to be looked up.
     return opened(
-        "", context.namespace.attributes(context.job.directory()), first.getEntriesCount() == 0);
+        "",
+        context.namespace.freshAttributes(context.job.directory()),
+        first.getEntriesCount() == 0);
   }
 
   private @Nullable CopyDirectory child(@Nullable CopyDirectory parent, String path)
