@@ -47,6 +47,11 @@ public final class ParallelLister {
   /** The work of one thread: a new cursor, and the key after which it starts. */
   private record Start(Cursor cursor, String after) {}
 
+  /** These bound the requests that bad guesses cost. */
+  private static final int PROBES_PER_THREAD = 16;
+
+  private static final int OBJECTS_PER_PROBE = 500;
+
   private final PrefixListing listing;
   private final int prefixLength;
   private final int threads;
@@ -61,6 +66,12 @@ public final class ParallelLister {
   /** The cursors that are probing or listing, the least recently split first. */
   @GuardedBy("this")
   private final Deque<Cursor> active = new ArrayDeque<>();
+
+  @GuardedBy("this")
+  private long objectsListed;
+
+  @GuardedBy("this")
+  private long probes;
 
   @GuardedBy("this")
   private boolean hasReachedEnd;
@@ -143,7 +154,8 @@ public final class ParallelLister {
   /** Waits until part of a cursor's range can be taken over. Returns null if none is left. */
   private synchronized @Nullable Start split() throws InterruptedException {
     while (failure == null && !active.isEmpty()) {
-      for (int i = rejectsProbes ? 0 : active.size(); i > 0; i--) {
+      long probesMax = (long) PROBES_PER_THREAD * threads + objectsListed / OBJECTS_PER_PROBE;
+      for (int i = rejectsProbes || probes >= probesMax ? 0 : active.size(); i > 0; i--) {
         Cursor cursor = active.remove();
         active.add(cursor);
         String guess =
@@ -153,6 +165,7 @@ public final class ParallelLister {
           upper.ceiling = cursor.ceiling;
           cursor.ceiling = guess;
           active.add(upper);
+          probes++;
           return new Start(upper, guess);
         }
       }
@@ -229,6 +242,7 @@ public final class ParallelLister {
       }
     }
     hasReachedEnd |= count == objects.size() && page.next() == null;
+    objectsListed += count;
     if (count > 0) {
       String first = objects.get(0).key();
       cursor.last = objects.get(count - 1).key();

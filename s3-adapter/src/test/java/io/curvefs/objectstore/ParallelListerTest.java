@@ -97,7 +97,9 @@ class ParallelListerTest {
             });
 
     assertThat(found).isEqualTo(List.copyOf(keys));
-    assertThat(requests.get()).isLessThan(400);
+    int probesMax = 16 * THREADS + KEYS / 500;
+    // Each probe may start a cursor, whose last page is partial.
+    assertThat(requests.get()).isLessThanOrEqualTo(KEYS / 1000 + 1 + 2 * probesMax);
   }
 
   @Test
