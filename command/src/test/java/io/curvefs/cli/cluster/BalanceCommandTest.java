@@ -70,6 +70,16 @@ class BalanceCommandTest {
     return show().getServersList().stream().map(ServerBalance::getLeaders).toList();
   }
 
+  private static boolean allHaveLeaders(BalanceReply reply) {
+    return reply.getGroupsList().stream().allMatch(group -> group.getLeader() != 0);
+  }
+
+  private static void awaitLeaders() throws IOException, InterruptedException {
+    while (!allHaveLeaders(show())) {
+      Thread.sleep(100);
+    }
+  }
+
   @Test
   void a_server_leads_nothing_when_it_ends_and_its_part_again_after_a_run() throws Exception {
     ServerId first = new ServerId(1);
@@ -83,9 +93,14 @@ class BalanceCommandTest {
     cluster.start(first);
     cluster.awaitGroups();
 
-    assertThat(balance("run", "--wait")).isZero();
-    assertThat(leads()).allMatch(leaders -> leaders > 0);
-    assertThat(show().getPlannedList()).isEmpty();
+    BalanceReply after;
+    do { // a run leaves out the groups that are holding an election
+      awaitLeaders();
+      assertThat(balance("run", "--wait")).isZero();
+      after = show();
+    } while (!allHaveLeaders(after));
+    assertThat(after.getServersList()).allMatch(server -> server.getLeaders() > 0);
+    assertThat(after.getPlannedList()).isEmpty();
     assertThat(balance("status")).isZero();
     assertThat(balance("plan", "--json")).isZero();
     assertThat(balance("history")).isZero();
