@@ -147,6 +147,12 @@ class ReplacedPathTest {
     try {
       Await.until(
           "the mount", Duration.ofMinutes(1), () -> Shell.run("mountpoint", root).exit() == 0);
+      // First, before any retry period: Linux queues the threads' lookups of the same new name.
+      publish(root, "namespaced-queued", "new_name_in_directory");
+      String fromRenamedDirectory =
+          "mkdir cwd; cd %1$s/cwd; mv %2$s/cwd %2$s/cwd-moved; echo a > new; echo b > other; cat *";
+      assertThat(Shell.bash(writer.root(), fromRenamedDirectory.formatted(root, writer.root())))
+          .isEqualTo("a\nb\n");
       for (String way : WAYS.stream().sorted().toList()) {
         publish(root, "namespaced-" + way, way);
       }

@@ -38,6 +38,7 @@ public final class CloseToOpenNameResolver {
   /** Maximum lookup attempts for a file that other mounts keep replacing. */
   private static final int LOOKUPS_MAX = 100;
 
+  private final QueuedLookupDetector queuedLookups = new QueuedLookupDetector();
   private final NamespaceClient namespace;
   private final AttributeSource source;
   private final OpenRetryInodeHolds lookedUp;
@@ -97,14 +98,27 @@ public final class CloseToOpenNameResolver {
    *     is stale, so that the name may exist where the path leads now
    */
   public Attributes lookup(InodeId parent, ByteString name, int thread) throws ErrorCodeException {
+    queuedLookups.observe(parent, name);
     try {
       return find(parent, name);
     } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.ENOENT) {
-        validate(parent, thread);
+      if (e.errorCode() == ErrorCode.ENOENT && mayHaveUsedStalePath(parent, thread)) {
+        throw new ErrorCodeException(ErrorCode.ESTALE);
       }
       throw e;
     }
+  }
+
+  private boolean mayHaveUsedStalePath(InodeId directory, int thread) throws ErrorCodeException {
+    List<Dentry> stale = dropStaleEntries(directory, thread);
+    if (thread != 0) {
+      return !stale.isEmpty();
+    }
+    if (stale.isEmpty()) {
+      return queuedLookups.mayHaveBeenQueued(directory);
+    }
+    queuedLookups.expectRetry(directory, stale.stream().map(dentry -> dentry.name).toList());
+    return true;
   }
 
   private Attributes find(InodeId parent, ByteString name) throws ErrorCodeException {
@@ -194,9 +208,16 @@ public final class CloseToOpenNameResolver {
    * @throws ErrorCodeException ESTALE if it may have
    */
   public void validate(InodeId inode, int thread) throws ErrorCodeException {
+    if (!dropStaleEntries(inode, thread).isEmpty()) {
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+  }
+
+  /** Invalidates and returns the stale entries that lead to an inode. */
+  private List<Dentry> dropStaleEntries(InodeId inode, int thread) throws ErrorCodeException {
     KernelDentryAccess tracked = kernel;
     if (tracked == null) {
-      return;
+      return List.of();
     }
     List<Dentry> stale = new ArrayList<>();
     for (Dentry dentry : tracked.dentries.leadingTo(inode)) {
@@ -207,7 +228,7 @@ public final class CloseToOpenNameResolver {
       }
     }
     if (stale.isEmpty()) {
-      return;
+      return stale;
     }
     startRetryPeriod();
     for (Dentry dentry : stale) {
@@ -219,7 +240,7 @@ public final class CloseToOpenNameResolver {
     for (Dentry dentry : stale) {
       letRetryPass(tracked.dentries, dentry, thread);
     }
-    throw new ErrorCodeException(ErrorCode.ESTALE);
+    return stale;
   }
 
   /**
