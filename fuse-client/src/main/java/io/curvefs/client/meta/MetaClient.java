@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -85,6 +86,7 @@ public final class MetaClient implements AutoCloseable {
   private final TrashClient trash;
   private final QuotaClient quotas;
   private final Duration operationTimeout;
+  private final MountState state;
 
   private MetaClient(
       List<HostPort> servers,
@@ -92,7 +94,9 @@ public final class MetaClient implements AutoCloseable {
       Session description,
       MetaOptions options,
       WallClock clock,
-      MeterRegistry registry) {
+      MeterRegistry registry,
+      MountState state) {
+    this.state = state;
     ClientCredentials credentials =
         ClientCredentials.of(
             Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
@@ -144,7 +148,30 @@ public final class MetaClient implements AutoCloseable {
       WallClock clock,
       MeterRegistry registry)
       throws ErrorCodeException {
-    MetaClient client = new MetaClient(servers, fileSystem, description, options, clock, registry);
+    return connect(
+        servers,
+        fileSystem,
+        description,
+        options,
+        connectTimeout,
+        clock,
+        registry,
+        MountState.inMemory());
+  }
+
+  /** Connects for a mount whose worker may have predecessors and successors. */
+  public static MetaClient connect(
+      List<HostPort> servers,
+      String fileSystem,
+      Session description,
+      MetaOptions options,
+      Duration connectTimeout,
+      WallClock clock,
+      MeterRegistry registry,
+      MountState state)
+      throws ErrorCodeException {
+    MetaClient client =
+        new MetaClient(servers, fileSystem, description, options, clock, registry, state);
     boolean connected = false;
     try {
       client.sessions.start(Deadline.in(connectTimeout), options.operationMax());
@@ -160,6 +187,11 @@ public final class MetaClient implements AutoCloseable {
   private void onHeartbeat(SessionKeeper.ClientSession session) {
     reclaimer.start(session.id, mutations, routes);
     reporter.report(session);
+  }
+
+  /** Returns the state that survives this process. */
+  public MountState state() {
+    return state;
   }
 
   MetadataReadLeaseTracker leases() {

@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -73,6 +74,11 @@ public final class NamespaceClient {
 
   public MetaClient meta() {
     return meta;
+  }
+
+  /** Returns the state that survives this process. */
+  public MountState state() {
+    return meta.state();
   }
 
   public MetaOptions options() {

@@ -119,6 +119,12 @@ public final class Vfs {
     kernelCache.setStalePageListener(listener);
   }
 
+  /**
+   * Called once, on a thread of its own, when a worker that replaces another has started to serve
+   * requests. The kernel can be notified from then on.
+   */
+  public void resumed() {}
+
   public InodeId root() {
     return options.root();
   }

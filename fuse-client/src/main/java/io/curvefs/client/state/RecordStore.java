@@ -1,0 +1,194 @@
+package io.curvefs.client.state;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.lang.invoke.VarHandle;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.BitSet;
+import java.util.List;
+import java.util.function.IntFunction;
+
+/**
+ * An array of 128-byte slots in memory that outlives the process. Slot 0 is the header. Word 0 of
+ * every other slot is its tag, which is 0 if the slot is free. The tag is written last, so a
+ * process that is killed at any point leaves only complete records. Thread-safe.
+ *
+ * <p>A byte record is a slot with its length in word 1, followed by a chain of continuation slots.
+ * Word 2 of each of them has the number of the next slot, and words 3 to 15 hold the bytes.
+ */
+final class RecordStore {
+  static final int WORDS = 16;
+  static final int SLOT_BYTES = WORDS * Long.BYTES;
+  static final int CHUNK_BYTES = 256 << 10;
+
+  /** Tag bits above the code of the {@link RecordKind}. */
+  static final long NOTE = 1L << 32;
+
+  static final long BYTES = 1L << 33;
+  private static final long CONTINUATION = 1L << 34;
+
+  private static final int CHUNK_SLOTS = CHUNK_BYTES / SLOT_BYTES;
+  private static final int LENGTH = 1;
+  private static final int NEXT = 2;
+  private static final int DATA = 3;
+  private static final int DATA_BYTES = (WORDS - DATA) * Long.BYTES;
+
+  private final IntFunction<ByteBuffer> chunkSource;
+
+  /** Replaced under the lock. */
+  private volatile List<ByteBuffer> chunks = List.of();
+
+  @GuardedBy("this")
+  private int[] free = new int[CHUNK_SLOTS];
+
+  @GuardedBy("this")
+  private int freeCount;
+
+  /**
+   * Opens the store.
+   *
+   * @param chunkSource returns the chunk with a given number; zeros if it is new
+   */
+  RecordStore(IntFunction<ByteBuffer> chunkSource, int chunkCount) {
+    this.chunkSource = chunkSource;
+    for (int i = 0; i < Math.max(1, chunkCount); i++) {
+      addChunk();
+    }
+  }
+
+  private synchronized void addChunk() {
+    List<ByteBuffer> grown = new ArrayList<>(chunks);
+    grown.add(chunkSource.apply(grown.size()).order(ByteOrder.LITTLE_ENDIAN));
+    chunks = grown;
+  }
+
+  /**
+   * Returns the slots of all records, and makes the others available. Call it once, before {@link
+   * #add}.
+   */
+  synchronized List<Integer> recover() {
+    int count = chunks.size() * CHUNK_SLOTS;
+    List<Integer> records = new ArrayList<>();
+    BitSet used = new BitSet(count);
+    for (int slot = 1; slot < count; slot++) {
+      long tag = get(slot, 0);
+      if (tag != 0 && tag != CONTINUATION) {
+        records.add(slot);
+        for (int part = slot; part != 0; part = next(part)) {
+          used.set(part);
+        }
+      }
+    }
+    for (int slot = count - 1; slot > 0; slot--) {
+      if (!used.get(slot)) {
+        release(slot);
+      }
+    }
+    return records;
+  }
+
+  private int next(int slot) {
+    return (get(slot, 0) & (BYTES | CONTINUATION)) == 0 ? 0 : (int) get(slot, NEXT);
+  }
+
+  private synchronized int allocate() {
+    if (freeCount == 0) {
+      int first = chunks.size() * CHUNK_SLOTS;
+      addChunk();
+      for (int slot = first + CHUNK_SLOTS - 1; slot >= first; slot--) {
+        release(slot);
+      }
+    }
+    return free[--freeCount];
+  }
+
+  private synchronized void release(int slot) {
+    set(slot, 0, 0);
+    if (freeCount == free.length) {
+      free = Arrays.copyOf(free, 2 * freeCount);
+    }
+    free[freeCount++] = slot;
+  }
+
+  /** Adds a record and returns its slot. */
+  int add(long tag, long[] words) {
+    if (words.length >= WORDS) {
+      throw new IllegalArgumentException("a record cannot have " + words.length + " words");
+    }
+    int slot = allocate();
+    for (int word = 1; word < WORDS; word++) {
+      chunk(slot).putLong(offset(slot, word), word <= words.length ? words[word - 1] : 0);
+    }
+    set(slot, 0, tag);
+    return slot;
+  }
+
+  /** Adds a byte record and returns its first slot. */
+  int addBytes(long tag, byte[] bytes) {
+    int next = 0;
+    for (int part = Math.max(0, bytes.length - 1) / DATA_BYTES; part >= 0; part--) {
+      int from = part * DATA_BYTES;
+      long[] words = new long[WORDS - 1];
+      words[LENGTH - 1] = part == 0 ? bytes.length : 0;
+      words[NEXT - 1] = next;
+      ByteBuffer.wrap(Arrays.copyOfRange(bytes, from, from + DATA_BYTES))
+          .order(ByteOrder.LITTLE_ENDIAN)
+          .asLongBuffer()
+          .get(words, DATA - 1, WORDS - DATA);
+      next = add(part == 0 ? tag | BYTES : CONTINUATION, words);
+    }
+    return next;
+  }
+
+  byte[] bytes(int slot) {
+    if ((get(slot, 0) & BYTES) == 0) {
+      throw new IllegalStateException("slot " + slot + " is not a byte record");
+    }
+    byte[] bytes = new byte[(int) get(slot, LENGTH)];
+    int part = slot;
+    for (int from = 0; from < bytes.length; from += DATA_BYTES) {
+      chunk(part).get(offset(part, DATA), bytes, from, Math.min(DATA_BYTES, bytes.length - from));
+      part = next(part);
+    }
+    return bytes;
+  }
+
+  void remove(int slot) {
+    int part = slot;
+    while (part != 0) {
+      int next = next(part);
+      release(part);
+      part = next;
+    }
+  }
+
+  long get(int slot, int word) {
+    return chunk(slot).getLong(offset(slot, word));
+  }
+
+  /** Writes a word after all earlier writes of this thread, and before all later ones. */
+  void set(int slot, int word, long value) {
+    VarHandle.releaseFence();
+    chunk(slot).putLong(offset(slot, word), value);
+    VarHandle.releaseFence();
+  }
+
+  /** Returns a copy of the whole store. */
+  synchronized byte[] toBytes() {
+    byte[] image = new byte[chunks.size() * CHUNK_BYTES];
+    for (int i = 0; i < chunks.size(); i++) {
+      chunks.get(i).get(0, image, i * CHUNK_BYTES, CHUNK_BYTES);
+    }
+    return image;
+  }
+
+  private ByteBuffer chunk(int slot) {
+    return chunks.get(slot / CHUNK_SLOTS);
+  }
+
+  private static int offset(int slot, int word) {
+    return slot % CHUNK_SLOTS * SLOT_BYTES + word * Long.BYTES;
+  }
+}
