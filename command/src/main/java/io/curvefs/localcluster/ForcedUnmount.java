@@ -2,6 +2,7 @@ package io.curvefs.localcluster;
 
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.mount.MountTable;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -14,7 +15,7 @@ public final class ForcedUnmount {
 
   private ForcedUnmount() {}
 
-  /** Kills the mount's process and detaches the mount. Unflushed writes may be lost. Idempotent. */
+  /** Kills the mount's processes and detaches the mount. Unflushed writes may be lost. Idempotent. */
   public static void remove(Path root) throws IOException {
     if (MountTable.at(root).isEmpty()) {
       return;
@@ -25,6 +26,7 @@ public final class ForcedUnmount {
     } catch (IOException e) {
       // No process serves the mount.
     }
+    process.flatMap(MountSupervisor::of).ifPresent(ProcessHandle::destroyForcibly);
     process.ifPresent(ProcessHandle::destroyForcibly);
     if (!MountPointOperations.detach(root)) {
       throw new IOException(root + " cannot be unmounted: run 'umount -l " + root + "'");

@@ -137,12 +137,12 @@ final class CrashTestCluster {
     return new CrashTestMount(installation.mountPoint(name), crashPointFile("mount-" + name), this);
   }
 
-  /** Mounts the file system in a process that watches a crash point file. */
+  /** Mounts the file system in a process that watches a crash point file and is not restarted. */
   void mountAt(Path root, CrashPointFile crashPointFile) throws IOException {
     String source = LocalClusterArguments.addresses(ports) + "/" + FILE_SYSTEM;
     List<String> command =
         withCrashPoints(
-            crashPointFile, installation.mountCommand(source, root, NO_METADATA_CACHING));
+            crashPointFile, installation.mountCommand(source, root, "norestart," + NO_METADATA_CACHING));
     retryDuringOutage(() -> installation.run(command));
   }
 

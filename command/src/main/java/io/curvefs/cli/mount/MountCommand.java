@@ -2,15 +2,19 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.mount.MountProcess;
 import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.SupervisorLink;
+import io.curvefs.client.mount.WorkerSuccession;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionHelp;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
@@ -21,7 +25,7 @@ import picocli.CommandLine.Spec;
 
 /**
  * Mounts a file system and serves it until it is unmounted. {@code bin/mount.curvefs} runs it in
- * the background.
+ * the background, and under a supervisor.
  */
 @Command(
     name = "mount",
@@ -49,6 +53,13 @@ public final class MountCommand implements Callable<Integer> {
 
   @Option(names = "--foreground", description = "Stay in the foreground and log to standard error.")
   private boolean foreground;
+
+  @Option(
+      names = "--take-over",
+      description =
+          "Take over the running mount on DIR without interrupting its users, as a new container"
+              + " does from an old one. Otherwise use 'curvefs upgrade'.")
+  private boolean takesOver;
 
   @Option(names = "-r", description = "Same as -o ro.")
   private boolean readOnly;
@@ -78,6 +89,34 @@ public final class MountCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
+    SupervisorLink supervisor = SupervisorLink.connect();
+    MountProcess mount;
+    try {
+      mount = start(supervisor);
+    } catch (IOException | IllegalArgumentException e) {
+      if (supervisor != null) {
+        supervisor.reportFailure(String.valueOf(e.getMessage()));
+      }
+      throw e;
+    }
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(mount), "stop"));
+    if (!foreground) {
+      mount.leaveWorkingDirectory();
+    }
+    // The launcher waits for the line "mounted"; each "mounting" line extends its timeout.
+    if (supervisor == null) {
+      System.out.println("mounted");
+    } else {
+      mount.reportServing(); // the supervisor prints it, once
+    }
+    if (!foreground) {
+      System.out.close();
+    }
+    mount.serve();
+    return 0;
+  }
+
+  private MountProcess start(@Nullable SupervisorLink supervisor) throws IOException {
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this mount will crash at {}", where));
     if (readOnly) {
@@ -88,36 +127,31 @@ public final class MountCommand implements Callable<Integer> {
             String.join(",", options),
             System.getProperty("user.name").equals("root"),
             Path.of(System.getProperty("user.home")));
-    MountProcess mount =
-        new MountProcess(
-            MountSourceAddress.parse(spec),
-            directory,
-            parsed,
-            new PrometheusMeterRegistry(PrometheusConfig.DEFAULT),
-            new LauncherNotifier(!foreground));
-    Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(mount), "stop"));
-    if (!foreground) {
-      mount.leaveWorkingDirectory();
-    }
-    // The launcher waits for this line; each "mounting" line extends its timeout.
-    System.out.println("mounted");
-    if (!foreground) {
-      System.out.close();
-    }
-    mount.serve();
-    return 0;
+    MountSourceAddress source = MountSourceAddress.parse(spec);
+    boolean isFirst = supervisor == null || !supervisor.hasState();
+    LauncherNotifier notifier = new LauncherNotifier(!foreground && isFirst, supervisor);
+    PrometheusMeterRegistry registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+    WorkerSuccession succession =
+        takesOver
+            ? WorkerSuccession.takeOver(supervisor, source, directory, parsed, notifier::onProgress)
+            : WorkerSuccession.start(supervisor);
+    return new MountProcess(source, directory, parsed, registry, notifier, succession);
   }
 
   /**
    * Reports progress and warnings to the launching process. In the foreground, the log does that.
    *
    * @param isAwaited whether a launcher is waiting for the line "mounted"
+   * @param supervisor passes them on to {@code curvefs upgrade}
    */
-  private record LauncherNotifier(boolean isAwaited) implements MountProcess.StartupListener {
+  private record LauncherNotifier(boolean isAwaited, @Nullable SupervisorLink supervisor) implements MountProcess.StartupListener {
     @Override
     public void onProgress() {
       if (isAwaited) {
         System.out.println("mounting");
+      }
+      if (supervisor != null) {
+        supervisor.reportProgress();
       }
     }
 
@@ -125,6 +159,9 @@ public final class MountCommand implements Callable<Integer> {
     public void warning(String line) {
       if (isAwaited) {
         System.err.println("curvefs: warning: " + line);
+      }
+      if (supervisor != null) {
+        supervisor.reportWarning(line);
       }
     }
   }

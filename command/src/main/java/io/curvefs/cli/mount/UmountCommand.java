@@ -5,6 +5,7 @@ import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.DeadMountException;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ProcessExitWaiter;
@@ -70,19 +71,20 @@ public final class UmountCommand implements Callable<Integer> {
             .filter(MountTable.MountEntry::isCurveFs)
             .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"));
     Path absolute = mounted.point();
-    Optional<ProcessHandle> process;
+    Optional<ProcessHandle> worker;
     try {
-      process = process(absolute);
+      worker = process(absolute);
     } catch (DeadMountException e) {
       System.err.println("curvefs: the mount process is dead; detaching the mount");
       requireDetach(absolute);
       return 0;
     }
+    Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
     Optional<Path> journal =
         staged.isPresent()
             ? staged.map(known -> Path.of(known.directory()))
-            : process.flatMap(MountProcessFinder::journal);
+            : worker.flatMap(MountProcessFinder::journal);
     if (staged.isPresent()) {
       if (noWait) {
         MountControlClient.containing(absolute).leaveBacklog();

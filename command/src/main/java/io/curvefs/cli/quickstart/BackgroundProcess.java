@@ -1,5 +1,6 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.localcluster.CurvefsHome;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.ProcessExitWaiter;
@@ -87,6 +88,9 @@ final class BackgroundProcess {
           Files.readString(
               Path.of("/proc", Long.toString(process.pid()), "cmdline"), StandardCharsets.UTF_8);
       List<String> arguments = List.of(line.split("\0"));
+      if (MountSupervisor.isSupervisor(process)) { // it has the mount's arguments only
+        return Collections.indexOfSubList(arguments, command.subList(1, command.size())) >= 0;
+      }
       int main = arguments.indexOf(CurvefsHome.MAIN_CLASS);
       return main >= 0
           && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;

@@ -2,6 +2,7 @@ package io.curvefs.cli.quickstart;
 
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.CurvefsHome;
@@ -262,7 +263,9 @@ public final class Quickstart {
       // Any existing mount belongs to a dead process, and the new mount replaces it.
       runMount(settings);
     }
-    long pid = MountControlClient.containing(paths.mount()).pid();
+    long worker = MountControlClient.containing(paths.mount()).pid();
+    long pid =
+        ProcessHandle.of(worker).flatMap(MountSupervisor::of).map(ProcessHandle::pid).orElse(worker);
     BackgroundProcess.mount(paths, settings).writePidFile(pid);
     out.printf(
         "%-12s %s at %s (process %d)%n",

@@ -19,7 +19,7 @@ final class CommandList {
           Map.entry(
               "Mount and use",
               List.of(
-                  "mount", "umount", "import", "copy", "warmup", "clone", "remove", "summary",
+                  "mount", "umount", "upgrade", "import", "copy", "warmup", "clone", "remove", "summary",
                   "trash")),
           Map.entry(
               "Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),

@@ -22,6 +22,7 @@ import io.curvefs.cli.inspect.InfoCommand;
 import io.curvefs.cli.inspect.TreeSizeSummaryCommand;
 import io.curvefs.cli.mount.MountCommand;
 import io.curvefs.cli.mount.UmountCommand;
+import io.curvefs.cli.mount.UpgradeCommand;
 import io.curvefs.cli.profile.ProfileCommand;
 import io.curvefs.cli.quickstart.QuickstartCommand;
 import io.curvefs.cli.quickstart.QuickstartStopCommand;
@@ -72,6 +73,7 @@ import picocli.CommandLine.Command;
       CacheClusterCommand.class,
       MountCommand.class,
       UmountCommand.class,
+      UpgradeCommand.class,
       CsiCommand.class,
       StatsCommand.class,
       ProfileCommand.class,

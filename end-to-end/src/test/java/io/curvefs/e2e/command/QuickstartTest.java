@@ -70,9 +70,7 @@ class QuickstartTest {
   }
 
   private static void kill(long pid) {
-    ProcessHandle process = ProcessHandle.of(pid).orElseThrow();
-    process.destroyForcibly();
-    Mount.awaitEnd(process);
+    Mount.kill(ProcessHandle.of(pid).orElseThrow());
   }
 
   @Tag("long")

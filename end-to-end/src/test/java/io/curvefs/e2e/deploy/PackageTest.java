@@ -19,7 +19,7 @@ class PackageTest {
       """
       mkdir -p 'a b'/{bin,libexec} && cd 'a b'
       cp "$checkout"/bin/{curvefs,mount.curvefs} "$checkout"/packaging/bin/* bin
-      cp "$checkout"/libexec/{*.sh,*.json} libexec
+      cp "$checkout"/libexec/{*.sh,*.json,supervise-mount} libexec
       echo java/lang/Object | gzip > libexec/classes.gz
       jars=$CURVEFS_LIB
       unset CURVEFS_LIB

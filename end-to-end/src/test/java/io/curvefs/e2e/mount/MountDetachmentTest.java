@@ -3,6 +3,7 @@ package io.curvefs.e2e.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
@@ -40,7 +41,7 @@ class MountDetachmentTest {
     try (DirectoryStream<Path> inUse = Files.newDirectoryStream(root)) {
       assertThat(Shell.run("ps", "-o", "sid=", "-p", process.pid()).ok().out().strip())
           .as("its session")
-          .isEqualTo(Long.toString(process.pid()));
+          .isEqualTo(Long.toString(MountSupervisor.of(process).orElseThrow().pid()));
       Shell.run("flock", "-n", directory.resolve("lock"), "true").ok();
 
       assertThat(Shell.run(Checkout.CURVEFS, "umount", "--lazy", root).ok().err())

@@ -156,8 +156,7 @@ class CrashTest {
     ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow(); // it answers no more then
     cluster.metaserver(1).kill();
     cluster.s3().kill();
-    process.destroyForcibly();
-    Mount.awaitEnd(process);
+    Mount.kill(process);
     cluster.startS3();
     cluster.startMetaserver(1);
     mount.mount();

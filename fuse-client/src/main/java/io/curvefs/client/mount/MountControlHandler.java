@@ -36,6 +36,9 @@ final class MountControlHandler implements ControlXattrs {
 
   static final String LEAVE = "leave";
 
+  /** Asks for a handover to a new worker. The rest of the name identifies that worker's socket. */
+  static final String HANDOVER = PREFIX + "handover.";
+
   /** Reports why warmup is currently unavailable; empty if it is available. */
   static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
 
@@ -48,6 +51,7 @@ final class MountControlHandler implements ControlXattrs {
   private final ControlXattrs trees;
   private final CacheDropper dropper;
   private final Runnable leaveBacklog;
+  private final WorkerSuccession succession;
 
   /**
    * The value of {@link #DROP_CACHES} that drops only the memory tier. Any other value drops all
@@ -82,7 +86,9 @@ final class MountControlHandler implements ControlXattrs {
       MountWarmupController warmup,
       ControlXattrs trees,
       CacheDropper dropper,
-      Runnable leaveBacklog) {
+      Runnable leaveBacklog,
+      WorkerSuccession succession) {
+    this.succession = succession;
     this.bucket = bucket;
     this.accessLog = accessLog;
     this.registry = registry;
@@ -98,6 +104,10 @@ final class MountControlHandler implements ControlXattrs {
       throws IOException {
     if (name.startsWith(TREE_PREFIX)) {
       return trees.get(caller, inode, name);
+    }
+    if (name.startsWith(HANDOVER)) {
+      succession.beginHandover(caller.uid(), name.substring(HANDOVER.length()));
+      return ByteString.EMPTY;
     }
     if (name.startsWith(DROP_CACHES_VIA_GET)) {
       warmup.rights().require(caller); // the kernel checks only read permission

@@ -17,6 +17,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.tree.TreeServices;
@@ -31,6 +32,7 @@ import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -47,7 +49,7 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs one mount, from startup with its options to shutdown. */
+/** Runs the worker of one mount, from startup with its options to shutdown. */
 public final class MountProcess implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
@@ -71,8 +73,12 @@ public final class MountProcess implements AutoCloseable {
       "file locks apply to this host only, because some metaservers run an earlier"
           + " version: upgrade them, then mount again";
 
+  private static final String NO_RESTARTS =
+      "this mount cannot be restarted after a crash, or upgraded in place: see its log";
+
   private final Deque<AutoCloseable> resources = new ArrayDeque<>();
   private final Path mountPoint;
+  private final WorkerSuccession succession;
   private final JnrFuseMount fuse;
   private final MountTable.MountEntry entry;
   private final DataPath path;
@@ -88,7 +94,8 @@ public final class MountProcess implements AutoCloseable {
   private volatile boolean leaveBacklog;
 
   /**
-   * Mounts the file system, which is serving requests when this returns.
+   * Mounts the file system or continues an inherited mount, which is serving requests when this
+   * returns.
    *
    * @param listener receives progress and warnings during startup
    * @throws IOException with a one-line message that names the problem and the fix
@@ -98,15 +105,16 @@ public final class MountProcess implements AutoCloseable {
       Path mountPoint,
       MountOptions options,
       PrometheusMeterRegistry registry,
-      StartupListener listener)
+      StartupListener listener,
+      WorkerSuccession succession)
       throws IOException {
-    this.mountPoint = MountPointOperations.prepare(mountPoint);
-    if (options.diskCache().bytesMax() > 0) {
-      requireOutside(options.diskCache().directories(), "cache_dir");
-    }
-    if (options.writeback().enabled()) {
-      requireOutside(List.of(options.writeback().directory()), "writeback_dir");
-    }
+    this.succession = succession;
+    MountState state = succession.state();
+    // A successor must not access the mount point: nobody would answer.
+    MountIdentity inherited = succession.inherited();
+    this.mountPoint =
+        inherited == null ? MountPointOperations.prepare(mountPoint) : inherited.entry().point();
+    requireOutside(this.mountPoint, options);
     warn(listener, OptionWarnings.of(options, Runtime.getRuntime().maxMemory(), memoryBytes()));
     ProcessLabels.registerMount(registry, spec.fileSystem(), this.mountPoint.toString());
     boolean mounted = false;
@@ -118,9 +126,14 @@ public final class MountProcess implements AutoCloseable {
       }
       AccessLog accessLog =
           options.accessLog() == null ? null : opened(accessLog(options.accessLog()));
-      MetaClient meta = opened(connect(spec, options, registry));
+      MetaClient meta = opened(connect(spec, this.mountPoint, options, registry, state));
       FileSystem fileSystem = meta.fileSystem();
-      if (!meta.supportsExtendedFeatures() && !options.localLocks()) {
+      boolean localLocks =
+          options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures();
+      if (inherited != null) {
+        inherited.requireFileSystem(fileSystem.getUuid());
+        localLocks = inherited.localLocks();
+      } else if (!meta.supportsExtendedFeatures() && !options.localLocks()) {
         warn(listener, List.of(OLDER_SERVERS));
       }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
@@ -150,7 +163,7 @@ public final class MountProcess implements AutoCloseable {
           new UnmountFlusher(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
       UploadBacklog backlog = data.backlog();
       meta.reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
-      InodeId root = root(namespace, options);
+      InodeId root = inherited == null ? root(namespace, options) : inherited.root();
       this.warmup =
           opened(
               new MountWarmupController(
@@ -171,7 +184,8 @@ public final class MountProcess implements AutoCloseable {
               warmup,
               trees,
               this::drop,
-              () -> leaveBacklog = true);
+              () -> leaveBacklog = true,
+              succession);
       VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs::closeUnopened);
@@ -195,27 +209,74 @@ public final class MountProcess implements AutoCloseable {
                   options.noOpen(),
                   options.passthrough() ? options.diskCache().directories() : List.of(),
                   options.allowOther(),
-                  options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures(),
+                  localLocks,
                   options.acls(),
                   options.threads(),
                   options.passed()),
               WallClock.SYSTEM,
               registry,
-              accessLog);
+              accessLog,
+              state,
+              succession.connection());
       this.entry =
-          MountTable.at(this.mountPoint)
-              .orElseThrow(() -> new IOException(this.mountPoint + " was unmounted immediately"));
+          inherited != null
+              ? inherited.entry()
+              : MountTable.at(this.mountPoint)
+                  .orElseThrow(
+                      () -> new IOException(this.mountPoint + " was unmounted immediately"));
+      if (succession.isSupervisionBroken()) {
+        warn(listener, List.of(NO_RESTARTS));
+      }
+      succession.commit(
+          new MountIdentity(
+              entry, fileSystem.getUuid(), root, localLocks, MountIdentity.fixedOptions(options)),
+          fuse);
+      fuse.start();
       if (budget.streamBytes() > 0) {
         KernelReadAheadTuner.raise(entry.device());
       }
       warmup.start();
       mounted = true;
     } finally {
-      if (!mounted) {
+      // A successor leaves the session and the journal to the next one.
+      if (!mounted && inherited == null) {
+        succession.end();
         closeAll();
       }
     }
-    log.info("{} is mounted on {}", spec.display(), this.mountPoint);
+    log.info(
+        switch (state.origin()) {
+          case MOUNT -> "{} is mounted on {}";
+          case CRASH -> "{} on {} is served again after a crash";
+          case UPGRADE -> "{} on {} is served again after a handover";
+        },
+        spec.display(),
+        this.mountPoint);
+  }
+
+  /**
+   * Checks, for a worker that is going to take over, whatever needs nothing that the running worker
+   * holds. This also loads most classes before the pause.
+   *
+   * @return the UUID of the file system
+   */
+  static String rehearse(MountSourceAddress spec, Path mountPoint, MountOptions options)
+      throws IOException {
+    requireOutside(mountPoint, options);
+    try (MetaClient meta =
+        connect(spec, mountPoint, options, new SimpleMeterRegistry(), MountState.inMemory())) {
+      FileSystem fileSystem = meta.fileSystem();
+      if (!fileSystem.hasVolumeStorage()) {
+        ObjectDataPath.checkBucket(
+            fileSystem, new BucketLocationSupplier(meta::fileSystem), options);
+      }
+      return fileSystem.getUuid();
+    }
+  }
+
+  /** Tells the supervisor, if there is one, that the startup is complete. */
+  public void reportServing() {
+    succession.reportServing(entry.device());
   }
 
   /** Receives progress and warnings while a mount starts. */
@@ -261,7 +322,12 @@ public final class MountProcess implements AutoCloseable {
     return (put.compareTo(commit) > 0 ? put : commit).plus(BUFFER_WAIT_MARGIN);
   }
 
-  private MetaClient connect(MountSourceAddress spec, MountOptions options, MeterRegistry registry)
+  private static MetaClient connect(
+      MountSourceAddress spec,
+      Path mountPoint,
+      MountOptions options,
+      MeterRegistry registry,
+      MountState state)
       throws ErrorCodeException {
     Session description =
         Session.newBuilder()
@@ -278,9 +344,12 @@ public final class MountProcess implements AutoCloseable {
               spec.fileSystem(),
               description,
               options.meta(),
-              options.startMax(),
+              state.origin() == MountState.Origin.MOUNT
+                  ? options.startMax()
+                  : options.meta().operationMax(),
               WallClock.SYSTEM,
-              registry);
+              registry,
+              state);
       clusters.recordCluster(spec.servers(), meta.cluster());
       return meta;
     } catch (ErrorCodeException e) {
@@ -288,7 +357,17 @@ public final class MountProcess implements AutoCloseable {
     }
   }
 
-  private void requireOutside(List<Path> directories, String option) throws IOException {
+  private static void requireOutside(Path mountPoint, MountOptions options) throws IOException {
+    if (options.diskCache().bytesMax() > 0) {
+      requireOutside(mountPoint, options.diskCache().directories(), "cache_dir");
+    }
+    if (options.writeback().enabled()) {
+      requireOutside(mountPoint, List.of(options.writeback().directory()), "writeback_dir");
+    }
+  }
+
+  private static void requireOutside(Path mountPoint, List<Path> directories, String option)
+      throws IOException {
     for (Path directory : directories) {
       if (directory.startsWith(mountPoint)) {
         throw new IOException(
@@ -370,6 +449,7 @@ public final class MountProcess implements AutoCloseable {
     if (ended.getCount() == 0) {
       return;
     }
+    succession.end();
     leaveBacklog = true;
     if (!isStillMounted()) {
       log.info("{} is already unmounted; exiting", mountPoint);
@@ -397,6 +477,7 @@ public final class MountProcess implements AutoCloseable {
     if (ended.getCount() == 0) {
       return;
     }
+    succession.end();
     finalFlush.run();
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.

@@ -22,6 +22,7 @@ import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -92,8 +93,11 @@ final class ObjectDataPath implements DataPath {
     PagePool pool = writeBuffer.pool();
     boolean opened = false;
     try {
-      ObjectStore store =
-          opened(bucket(fileSystem, new BucketLocationSupplier(this.fileSystem), options));
+      Supplier<S3Location> location = new BucketLocationSupplier(this.fileSystem);
+      if (namespace.state().origin() == MountState.Origin.MOUNT) {
+        checkBucket(fileSystem, location, options); // a successor must serve through an outage
+      }
+      ObjectStore store = opened(S3ObjectStore.open(location, limits(options)));
       Journal journal = new JournalOpener(options, fileSystem, mountPoint, progress).open();
       this.objects =
           journal == null
@@ -216,17 +220,17 @@ final class ObjectDataPath implements DataPath {
     }
   }
 
-  /**
-   * Opens the file system's bucket after finding its marker object, which proves that the bucket is
-   * the right one and is readable.
-   */
-  private static ObjectStore bucket(
+  private static S3ConnectionLimits limits(MountOptions options) {
+    return S3ConnectionLimits.forMount().withTotalTimeout(options.objectStoreMax());
+  }
+
+  /** Finds the marker object, which proves that the bucket is the right one and is readable. */
+  static void checkBucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {
-    S3ConnectionLimits limits = limits(options);
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
-        S3ObjectStore.open(location, limits.withTotalTimeout(options.startMax()))) {
+        S3ObjectStore.open(location, limits(options).withTotalTimeout(options.startMax()))) {
       if (check.list(marker, null, 1).objects().isEmpty()) {
         throw new IOException(
             ("bucket %s has no objects of file system '%s' (%s): check whether it was emptied"
@@ -239,11 +243,6 @@ final class ObjectDataPath implements DataPath {
               .formatted(fileSystem.getName(), e.getMessage()),
           e);
     }
-    return S3ObjectStore.open(location, limits);
-  }
-
-  private static S3ConnectionLimits limits(MountOptions options) {
-    return S3ConnectionLimits.forMount().withTotalTimeout(options.objectStoreMax());
   }
 
   private static List<WeightedMemcachedAddress> members(List<CacheServer> servers) {

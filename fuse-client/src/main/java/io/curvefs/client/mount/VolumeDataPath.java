@@ -9,6 +9,7 @@ import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.UnusableDeviceException;
@@ -61,7 +62,11 @@ final class VolumeDataPath implements DataPath {
             meters);
     boolean opened = false;
     try {
-      Deadline deadline = Deadline.in(options.startMax());
+      // A successor that gave up would end the mount.
+      boolean mustWait =
+          namespace.state().origin() != MountState.Origin.MOUNT && !options.readOnly();
+      Deadline deadline =
+          Deadline.in(mustWait ? options.meta().operationMax() : options.startMax());
       for (int number : volumes.numbers()) {
         openVolume(number, deadline, options.readOnly());
       }

@@ -122,7 +122,8 @@ public final class MountState {
   }
 
   /**
-   * Opens the state in a file, which is empty for the first worker. No other worker may be using it.
+   * Opens the state in a file, which is empty for the first worker. No other worker may be using
+   * it.
    *
    * @throws IOException if the state has a version that this one cannot read
    */
@@ -231,7 +232,9 @@ public final class MountState {
     return scope;
   }
 
-  /** Returns the request that this thread is serving, or a scope that has ended if there is none. */
+  /**
+   * Returns the request that this thread is serving, or a scope that has ended if there is none.
+   */
   public RequestScope currentRequest() {
     return current.get();
   }
@@ -256,7 +259,9 @@ public final class MountState {
     action.run();
   }
 
-  /** Runs the actions of {@link #afterResends}, and drops the notes of requests that had a reply. */
+  /**
+   * Runs the actions of {@link #afterResends}, and drops the notes of requests that had a reply.
+   */
   public void finishResends() {
     List<Runnable> actions;
     synchronized (this) {

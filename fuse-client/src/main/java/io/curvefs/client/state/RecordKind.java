@@ -11,17 +11,17 @@ public enum RecordKind {
   /** Bytes: the kernel's INIT request. */
   FUSE_INIT(1),
 
-  /** Bytes: the settings that a successor cannot change, as lines of "name=value" in UTF-8. */
+  /** Bytes: the settings that a successor cannot change, as "name=value", each ended by a NUL. */
   FIXED_SETTINGS(2),
 
   /** Bytes: a blocking lock request that has no reply, for kernels that cannot resend it. */
   WAITING_REQUEST(3),
 
-  // ---- files and directories: 10 to 39 ----
+// ---- files and directories: 10 to 39 ----
 
-  // ---- the session: 40 to 69 ----
+// ---- the session: 40 to 69 ----
 
-  ;
+;
 
   final int code;
 

@@ -11,7 +11,9 @@ import java.util.List;
  * with the same id, and the successor's handler finds the note. Thread-safe.
  */
 public final class RequestScope {
-  /** In its slot, a note starts with the request's id and its position among the request's notes. */
+  /**
+   * In its slot, a note starts with the request's id and its position among the request's notes.
+   */
   static final int ID_WORD = 1;
 
   static final int POSITION_WORD = 2;

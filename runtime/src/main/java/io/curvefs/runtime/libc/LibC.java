@@ -72,6 +72,8 @@ public interface LibC {
 
   long write(int descriptor, long buffer, long count);
 
+  long write(int descriptor, @In byte[] buffer, long count);
+
   long lseek(int descriptor, long offset, int whence);
 
   int fdatasync(int descriptor);
@@ -87,6 +89,34 @@ public interface LibC {
   int eventfd(int value, int flags);
 
   int setsockopt(int descriptor, int level, int option, long value, int length);
+
+  int socket(int domain, int type, int protocol);
+
+  int bind(int descriptor, @In byte[] address, int length);
+
+  int listen(int descriptor, int backlog);
+
+  int accept4(int descriptor, long address, long length, int flags);
+
+  int connect(int descriptor, @In byte[] address, int length);
+
+  long sendmsg(int descriptor, long header, int flags);
+
+  long recvmsg(int descriptor, long header, int flags);
+
+  int dup2(int from, int to);
+
+  int flock(int descriptor, int operation);
+
+  int memfd_create(String name, int flags);
+
+  int prctl(int option, long argument);
+
+  int unshare(int flags);
+
+  long signal(int signal, long handler);
+
+  int siginterrupt(int signal, int interrupts);
 
   int pipe(@Out int[] descriptors);
 

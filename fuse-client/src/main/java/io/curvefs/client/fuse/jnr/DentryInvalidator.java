@@ -6,7 +6,6 @@ import io.curvefs.client.vfs.CloseToOpenNameResolver;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.concurrent.Callable;
 
 /**
@@ -16,21 +15,21 @@ import java.util.concurrent.Callable;
 final class DentryInvalidator implements CloseToOpenNameResolver.EntryInvalidator {
   private static final Duration WAIT_MAX = Duration.ofSeconds(1);
 
-  private final LibFuse libFuse;
-  private final long channel;
+  private final KernelNotifier kernel;
   private final InodeId root;
 
-  DentryInvalidator(LibFuse libFuse, long channel, InodeId root) {
-    this.libFuse = libFuse;
-    this.channel = channel;
+  DentryInvalidator(KernelNotifier kernel, InodeId root) {
+    this.kernel = kernel;
     this.root = root;
   }
 
-  /** Invalidates an entry on this thread, which must not be serving a request of the kernel. */
+  /**
+   * Invalidates an entry and waits for that. The calling thread must not be serving a request of
+   * the kernel.
+   */
   boolean invalidateBlocking(InodeId parent, ByteString name) {
     long directory = parent.equals(root) ? FuseRequestRunner.KERNEL_ROOT : parent.value();
-    byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);
-    libFuse.fuse_lowlevel_notify_inval_entry(channel, directory, terminated, name.size());
+    kernel.invalidateEntry(directory, name);
     return true;
   }
 

@@ -3,6 +3,8 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 
 /**
  * Handles the kernel's first request, INIT, which negotiates capabilities. libfuse 2.9 replies with
@@ -20,6 +22,9 @@ final class FuseInitHandshake {
 
   /** In the second word: the kernel may read backing files directly, since Linux 6.9. */
   private static final int PASSTHROUGH = 1 << 5;
+
+  /** In the second word: the kernel can resend unanswered requests, since Linux 6.9. */
+  private static final int HAS_RESEND = 1 << 7;
 
   /** Lookups in one directory may run concurrently, since Linux 4.7. */
   private static final int PARALLEL_DIROPS = 1 << 18;
@@ -127,18 +132,20 @@ final class FuseInitHandshake {
     return true;
   }
 
-  /**
-   * Reads the INIT request and replies to it. Must run before any other request is read.
-   *
-   * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
-   *     it; a multiple of the page size
-   * @param localFiles whether to enable passthrough reads
-   * @param acls whether the kernel should enforce ACLs
-   * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
-   *     passthrough
-   */
-  void run(int dataBytesMax, boolean localFiles, boolean acls) throws IOException {
-    boolean isEnlarged = enlargeBuffer(dataBytesMax + HEADERS_BYTES_MAX);
+  static boolean offersResend(byte[] request) {
+    return (offeredMore(request) & HAS_RESEND) != 0;
+  }
+
+  private static int offeredMore(byte[] request) {
+    return (field(request, IN_FLAGS) & MORE_FLAGS) == 0 ? 0 : field(request, IN_MORE_FLAGS);
+  }
+
+  private static int field(byte[] request, int offset) {
+    return ByteBuffer.wrap(request).order(ByteOrder.nativeOrder()).getInt(offset);
+  }
+
+  /** Reads the INIT request of a new mount. */
+  byte[] receive() throws IOException {
     long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
     long holder = NativeMemory.allocate(Long.BYTES);
     NativeMemory.putLong(holder, channel);
@@ -147,9 +154,31 @@ final class FuseInitHandshake {
       throw new IOException(
           "the kernel aborted the mount (" + received + "): unmount it and mount it again");
     }
-    int offeredMinor = NativeMemory.getInt(buffer + IN_MINOR);
-    int offered = NativeMemory.getInt(buffer + IN_FLAGS);
-    int offeredMore = (offered & MORE_FLAGS) == 0 ? 0 : NativeMemory.getInt(buffer + IN_MORE_FLAGS);
+    byte[] request = new byte[received];
+    NativeMemory.buffer(buffer, received).get(request);
+    return request;
+  }
+
+  /**
+   * Passes the INIT request to libfuse, and replies to it. Must run before any other request is
+   * read.
+   *
+   * @param isAnswered whether an earlier worker has replied, so that only libfuse needs the request
+   * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
+   *     it; a multiple of the page size
+   * @param localFiles whether to enable passthrough reads
+   * @param acls whether the kernel should enforce ACLs
+   * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
+   *     passthrough
+   */
+  void run(byte[] request, boolean isAnswered, int dataBytesMax, boolean localFiles, boolean acls)
+      throws IOException {
+    boolean isEnlarged = enlargeBuffer(dataBytesMax + HEADERS_BYTES_MAX);
+    long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
+    NativeMemory.buffer(buffer, request.length).put(request);
+    int offeredMinor = field(request, IN_MINOR);
+    int offered = field(request, IN_FLAGS);
+    int offeredMore = offeredMore(request);
     if (localFiles && (offeredMore & PASSTHROUGH) == 0) {
       throw new IOException(
           "option passthrough needs Linux 6.9 or later, built with FUSE_PASSTHROUGH: mount without"
@@ -161,7 +190,7 @@ final class FuseInitHandshake {
     }
     long pipeChannel = libFuse.fuse_kern_chan_new(pipe[1]);
     try {
-      libFuse.fuse_session_process(session, buffer, received, pipeChannel);
+      libFuse.fuse_session_process(session, buffer, request.length, pipeChannel);
       long length = OUT_HEADER_BYTES + INIT_OUT_BYTES;
       NativeMemory.clear(buffer, length);
       long replyBytes = LibC.INSTANCE.read(pipe[0], buffer, length);
@@ -194,7 +223,8 @@ final class FuseInitHandshake {
           NativeMemory.putInt(buffer + OUT_MAX_STACK_DEPTH, 1);
         }
       }
-      if (LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), buffer, replyBytes) != replyBytes) {
+      if (!isAnswered
+          && LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), buffer, replyBytes) != replyBytes) {
         throw new IOException(
             "the kernel rejected the FUSE_INIT reply: check the kernel log (dmesg)");
       }

@@ -112,9 +112,10 @@ final class FuseOpcodeTranslator {
     return current.get().renameFlags;
   }
 
-  /** Returns the kernel's unique id of the request. */
+  /** Returns the kernel's unique id of the request, which stays the same when it is resent. */
   long uniqueId() {
-    return NativeMemory.getLong(current.get().body - HEADER_BYTES + UNIQUE);
+    return NativeMemory.getLong(current.get().body - HEADER_BYTES + UNIQUE)
+        & ~InFlightFuseRequests.RESENT;
   }
 
   /** Returns the 64-bit field at the given index of the request body. */

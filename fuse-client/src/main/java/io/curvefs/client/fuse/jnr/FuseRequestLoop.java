@@ -16,13 +16,16 @@ final class FuseRequestLoop {
   private final long channel;
   private final FuseOpcodeTranslator opcodeShim;
   private final InFlightFuseRequests inFlight;
+  private final FuseRequestGate gate;
 
   FuseRequestLoop(
       LibFuse libFuse,
       long session,
       long channel,
       FuseOpcodeTranslator opcodeShim,
-      InFlightFuseRequests inFlight) {
+      InFlightFuseRequests inFlight,
+      FuseRequestGate gate) {
+    this.gate = gate;
     this.inFlight = inFlight;
     this.libFuse = libFuse;
     this.session = session;
@@ -38,10 +41,12 @@ final class FuseRequestLoop {
     long bytes = libFuse.fuse_chan_bufsize(channel);
     long buffer = NativeMemory.allocateUninitialized(bytes);
     long holder = NativeMemory.allocate(Long.BYTES);
-    try {
+    try (FuseRequestGate.RequestReader reader = gate.register()) {
       while (true) {
         NativeMemory.putLong(holder, channel); // fuse_chan_recv may overwrite it
+        reader.beforeRead();
         int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
+        reader.afterRead();
         if (received > 0) {
           threads.requestStarted();
           inFlight.serve(buffer, () -> process(buffer, received));
@@ -60,6 +65,17 @@ final class FuseRequestLoop {
     } finally {
       NativeMemory.free(buffer);
       NativeMemory.free(holder);
+    }
+  }
+
+  /** Serves a request that an earlier worker has read. */
+  void replay(byte[] request) throws InterruptedException {
+    long buffer = NativeMemory.allocate(request.length);
+    try {
+      NativeMemory.buffer(buffer, request.length).put(request);
+      inFlight.serve(buffer, () -> process(buffer, request.length));
+    } finally {
+      NativeMemory.free(buffer);
     }
   }
 

@@ -1,7 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RequestScope;
 import io.curvefs.runtime.libc.NativeMemory;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -9,6 +12,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.IntPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,6 +30,9 @@ final class InFlightFuseRequests {
   private static final Logger log = LoggerFactory.getLogger(InFlightFuseRequests.class);
   private static final ThreadLocal<InFlightRequest> CURRENT = new ThreadLocal<>();
   private static final long LOG_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  /** FUSE_UNIQUE_RESEND: the bit that the kernel sets in the id of a request that it resends. */
+  static final long RESENT = 1L << 63;
 
   // Opcodes of linux/fuse.h.
   private static final int RELEASE = 18;
@@ -54,6 +61,7 @@ final class InFlightFuseRequests {
   private final IntPredicate isKilled;
   private final LongConsumer interrupt;
   private final LongSupplier nanoTime;
+  private final MountState state;
   private final Set<InFlightRequest> requests = ConcurrentHashMap.newKeySet();
   private final Set<InFlightRequest> abandoned = ConcurrentHashMap.newKeySet();
 
@@ -72,6 +80,11 @@ final class InFlightFuseRequests {
     private final long otherNode;
     private final int thread;
     private final long began = nanoTime.getAsLong();
+    private final RequestScope scope;
+
+    /** A copy of the request if it may wait for a lock, otherwise null. */
+    private final byte @Nullable [] lockWait;
+
     private boolean isDeferred;
 
     /** Whether an earlier {@link #check} has seen it. */
@@ -90,6 +103,11 @@ final class InFlightFuseRequests {
       } else {
         otherNode = RENAMES.contains(opcode) ? NativeMemory.getLong(header + RENAME_TARGET) : node;
       }
+      scope = state.beginRequest(unique & ~RESENT, (unique & RESENT) != 0);
+      lockWait = opcode == SETLKW ? new byte[NativeMemory.getInt(header)] : null;
+      if (lockWait != null) {
+        NativeMemory.buffer(header, lockWait.length).get(lockWait);
+      }
     }
 
     private boolean mustFollow(InFlightRequest earlier) {
@@ -107,6 +125,7 @@ final class InFlightFuseRequests {
 
     /** Marks the request as finished after its reply has been sent. */
     synchronized void end() {
+      scope.end();
       hasEnded = true;
       requests.remove(this);
       if (!abandoned.isEmpty() && abandoned.remove(this)) {
@@ -131,7 +150,9 @@ final class InFlightFuseRequests {
    * @param isKilled whether a fatal signal has reached the thread with this id
    * @param interrupt replies with EINTR to the request with this id
    */
-  InFlightFuseRequests(IntPredicate isKilled, LongConsumer interrupt, LongSupplier nanoTime) {
+  InFlightFuseRequests(
+      IntPredicate isKilled, LongConsumer interrupt, LongSupplier nanoTime, MountState state) {
+    this.state = state;
     this.isKilled = isKilled;
     this.interrupt = interrupt;
     this.nanoTime = nanoTime;
@@ -165,6 +186,28 @@ final class InFlightFuseRequests {
     InFlightRequest request = CURRENT.get();
     request.isDeferred = true;
     return request;
+  }
+
+  /** Whether every request in flight is one that may wait for a lock indefinitely. */
+  boolean hasOnlyLockWaits() {
+    return requests.stream().allMatch(request -> request.opcode == SETLKW);
+  }
+
+  /** Whether a resent request is in flight, other than one that may wait for a lock. */
+  boolean hasResent() {
+    return requests.stream()
+        .anyMatch(request -> request.opcode != SETLKW && request.scope.isResent());
+  }
+
+  /** Returns the blocking lock requests for which the kernel has no reply, as it sent them. */
+  List<byte[]> lockWaits() {
+    List<byte[]> waits = new ArrayList<>();
+    for (InFlightRequest request : requests) {
+      if (request.lockWait != null && !abandoned.contains(request)) {
+        waits.add(request.lockWait);
+      }
+    }
+    return waits;
   }
 
   private void abandonIfKilled(InFlightRequest request) {

@@ -2,6 +2,9 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
@@ -16,6 +19,7 @@ import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import jnr.ffi.LibraryLoader;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -24,7 +28,7 @@ import org.slf4j.LoggerFactory;
 /**
  * A mount through libfuse 2, with larger requests than libfuse negotiates ({@link
  * FuseInitHandshake}). Dedicated threads serve the session, because libfuse constantly starts and
- * stops its own, which is expensive in the JVM. Mounted from construction until the kernel
+ * stops its own, which is expensive in the JVM. Serves from {@link #start} until the kernel
  * disconnects.
  */
 public final class JnrFuseMount {
@@ -45,7 +49,17 @@ public final class JnrFuseMount {
    */
   private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(30);
 
+  /** Resent requests are first in the kernel's queue, so all have arrived by this time. */
+  private static final Duration RESEND_PERIOD = Duration.ofSeconds(10);
+
+  private static final long RESEND_POLL_MILLIS = 100;
+
   private final LibFuse libFuse;
+  private final Vfs vfs;
+  private final MountState state;
+  private final FuseConnection connection;
+  private final FuseRequestGate gate = new FuseRequestGate();
+  private final InFlightFuseRequests inFlight;
 
   /** The mount point as a C string. */
   private final long mountPointAddress;
@@ -59,7 +73,7 @@ public final class JnrFuseMount {
   private final PageInvalidator pages;
 
   /**
-   * Mounts the file system.
+   * Mounts the file system, unless the connection is inherited.
    *
    * @param accessLog receives a line for each request; null disables it
    * @throws IOException if libfuse is missing or the mount fails; the message says what to do
@@ -70,8 +84,13 @@ public final class JnrFuseMount {
       FuseOptions options,
       WallClock clock,
       MeterRegistry registry,
-      @Nullable AccessLog accessLog)
+      @Nullable AccessLog accessLog,
+      MountState state,
+      FuseConnection connection)
       throws IOException {
+    this.vfs = vfs;
+    this.state = state;
+    this.connection = connection;
     this.libFuse = load();
     AccessLoggingFuseCallbacks trace =
         accessLog == null
@@ -88,8 +107,10 @@ public final class JnrFuseMount {
             metrics,
             trace == null ? errno -> {} : trace::failed);
     this.mountPointAddress = string(FileNameCodec.bytes(mountPoint));
-    long args = arguments(options);
-    this.channel = libFuse.fuse_mount(mountPointAddress, args);
+    this.channel =
+        connection.isInherited()
+            ? libFuse.fuse_kern_chan_new(connection.descriptor())
+            : libFuse.fuse_mount(mountPointAddress, arguments(mountOptions(options)));
     if (channel == 0) {
       throw new IOException(
           "cannot mount on "
@@ -97,18 +118,19 @@ public final class JnrFuseMount {
               + ": see the libfuse error above; the mount point must be an empty directory, and"
               + " /dev/fuse must be accessible");
     }
-    this.pages = new PageInvalidator(this::dropPages);
+    KernelNotifier kernel = new KernelNotifier(connection);
+    this.pages = new PageInvalidator(kernel::dropPages);
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
     } else {
-      vfs.paths().track(new DentryInvalidator(libFuse, channel, vfs.root()));
+      vfs.paths().track(new DentryInvalidator(kernel, vfs.root()));
     }
 
     vfs.trees()
         .setKernel(
-            new DentryInvalidator(libFuse, channel, vfs.root())::invalidateBlocking,
+            new DentryInvalidator(kernel, vfs.root())::invalidateBlocking,
             inode ->
-                invalidateAttributes(
+                kernel.invalidateAttributes(
                     inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value()));
 
     FuseOpcodeTranslator newer = new FuseOpcodeTranslator();
@@ -116,14 +138,15 @@ public final class JnrFuseMount {
         options.localFiles().isEmpty()
             ? null
             : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics);
-    InFlightFuseRequests inFlight =
-        new InFlightFuseRequests(FatalSignalDetector::isKilled, this::interrupt, System::nanoTime);
+    this.inFlight =
+        new InFlightFuseRequests(
+            FatalSignalDetector::isKilled, this::interrupt, System::nanoTime, state);
     this.threads =
         new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
-      vfs.locks().setPageInvalidator(inode -> dropPages(inode.value()));
+      vfs.locks().setPageInvalidator(inode -> kernel.dropPages(inode.value()));
       new FuseLockCallbacks(vfs.locks(), replies, inFlight).install(callbacks);
     }
     new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
@@ -134,22 +157,85 @@ public final class JnrFuseMount {
             metrics,
             requests,
             clock,
-            this::invalidateAttributes,
+            kernel::invalidateAttributes,
             pages,
             options.noOpen(),
             localFiles,
             newer)
         .install(callbacks);
+    long args = arguments(sessionOptions());
     this.session = libFuse.fuse_lowlevel_new(args, callbacks.address(), FuseCallbackTable.BYTES, 0);
     if (session == 0) {
-      libFuse.fuse_unmount(mountPointAddress, channel);
-      throw new IOException(
-          "libfuse rejected the mount options " + options.more() + ": see its error above");
+      abortMount();
+      throw new IOException("libfuse rejected the session options: see its error above");
     }
     libFuse.fuse_session_add_chan(session, channel);
-    this.loop = new FuseRequestLoop(libFuse, session, channel, newer, inFlight);
+    this.loop = new FuseRequestLoop(libFuse, session, channel, newer, inFlight, gate);
     handshake(options, localFiles);
+  }
+
+  /** Starts serving requests. */
+  public void start() {
     threads.start();
+    if (connection.isInherited()) {
+      AbandonableCallRunner.daemon("fuse-resume", vfs::resumed).start();
+      AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
+    }
+  }
+
+  /** Serves the requests that the previous worker saved, and then drops its unclaimed notes. */
+  private void finishPredecessor() {
+    try {
+      for (StateRecord saved : state.inherited(RecordKind.WAITING_REQUEST)) {
+        try (FuseRequestGate.RequestReader reader = gate.register()) {
+          reader.pass();
+          byte[] request = saved.bytes();
+          saved.remove();
+          loop.replay(request);
+        }
+      }
+      TimeUnit.MILLISECONDS.sleep(RESEND_PERIOD.toMillis());
+      while (inFlight.hasResent()) {
+        TimeUnit.MILLISECONDS.sleep(RESEND_POLL_MILLIS);
+      }
+      state.finishResends();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      replies.releaseScratch();
+    }
+  }
+
+  /**
+   * Stops reading requests, and waits until all are answered except those that wait for a lock.
+   *
+   * @return false after the timeout; requests are then served again
+   */
+  public boolean pause(Duration timeout) throws InterruptedException {
+    return gate.close(inFlight::hasOnlyLockWaits, timeout);
+  }
+
+  /** Ends a {@link #pause}, if there is one. */
+  public void resume() {
+    gate.open();
+  }
+
+  /** Saves the requests that wait for a lock for the successor, unless the kernel resends them. */
+  public void saveWaitingRequests() {
+    if (!connection.resends()) {
+      inFlight.lockWaits().forEach(request -> state.addBytes(RecordKind.WAITING_REQUEST, request));
+    }
+  }
+
+  public FuseConnection connection() {
+    return connection;
+  }
+
+  /** Undoes this process's mount after a failure. An inherited one is left to the next worker. */
+  private void abortMount() {
+    if (!connection.isInherited()) {
+      libFuse.fuse_unmount(mountPointAddress, channel);
+    }
   }
 
   private static LibFuse load() throws IOException {
@@ -167,16 +253,20 @@ public final class JnrFuseMount {
     return duration.toNanos() / 1e9;
   }
 
-  private static long arguments(FuseOptions options) {
+  private static List<String> sessionOptions() {
+    return List.of(
+        "big_writes",
+        "max_write=" + FuseReplies.DATA_BYTES_MAX,
+        "max_readahead=" + FuseReplies.DATA_BYTES_MAX,
+        "max_background=" + MAX_BACKGROUND);
+  }
+
+  private static List<String> mountOptions(FuseOptions options) {
     List<String> all = new ArrayList<>();
     all.add("fsname=" + options.source().replace(",", "\\,"));
     all.add("subtype=curvefs");
     all.add("default_permissions");
-    all.add("big_writes");
-    all.add("max_write=" + FuseReplies.DATA_BYTES_MAX);
     all.add("max_read=" + FuseReplies.DATA_BYTES_MAX);
-    all.add("max_readahead=" + FuseReplies.DATA_BYTES_MAX);
-    all.add("max_background=" + MAX_BACKGROUND);
     if (options.readOnly()) {
       all.add("ro");
     }
@@ -184,7 +274,11 @@ public final class JnrFuseMount {
       all.add("allow_other");
     }
     all.addAll(options.more());
-    List<String> arguments = List.of("curvefs", "-o", String.join(",", all));
+    return all;
+  }
+
+  private static long arguments(List<String> options) {
+    List<String> arguments = List.of("curvefs", "-o", String.join(",", options));
     long argv = NativeMemory.allocate(8L * (arguments.size() + 1));
     for (int i = 0; i < arguments.size(); i++) {
       NativeMemory.putLong(
@@ -206,15 +300,22 @@ public final class JnrFuseMount {
       throws IOException {
     boolean done = false;
     try {
-      new FuseInitHandshake(libFuse, session, channel)
-          .run(FuseReplies.DATA_BYTES_MAX, localFiles != null, options.acls());
-      if (localFiles != null) {
-        checkPassthrough(options.localFiles(), localFiles);
+      FuseInitHandshake init = new FuseInitHandshake(libFuse, session, channel);
+      boolean isInherited = connection.isInherited();
+      byte[] request = isInherited ? FuseConnection.initRequest(state) : init.receive();
+      init.run(
+          request, isInherited, FuseReplies.DATA_BYTES_MAX, localFiles != null, options.acls());
+      if (!isInherited) {
+        if (localFiles != null) {
+          checkPassthrough(options.localFiles(), localFiles);
+        }
+        state.addBytes(RecordKind.FUSE_INIT, request);
+        connection.mounted(libFuse.fuse_chan_fd(channel), request);
       }
       done = true;
     } finally {
       if (!done) {
-        libFuse.fuse_unmount(mountPointAddress, channel);
+        abortMount();
       }
     }
   }
@@ -275,26 +376,6 @@ public final class JnrFuseMount {
     NativeMemory.putLong(reply + 8, unique);
     LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
     NativeMemory.free(reply);
-  }
-
-  /** Invalidates the kernel's cached attributes of an inode, including its length. */
-  private void invalidateAttributes(long kernelInode) {
-    notifyKernel(kernelInode, -1);
-  }
-
-  /**
-   * Invalidates the cached attributes and all cached pages. Waits for reads of those pages that are
-   * in flight.
-   */
-  private void dropPages(long kernelInode) {
-    notifyKernel(kernelInode, 0);
-  }
-
-  private void notifyKernel(long kernelInode, long offset) {
-    int result = libFuse.fuse_lowlevel_notify_inval_inode(channel, kernelInode, offset, 0);
-    if (result != 0) {
-      log.debug("inode {} is not cached by the kernel: {}", kernelInode, result);
-    }
   }
 
   /** See {@link io.curvefs.client.mount.MountProcess#leaveWorkingDirectory}. */

@@ -1,6 +1,5 @@
 package io.curvefs.client.fuse.jnr;
 
-import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
 /**
@@ -63,8 +62,4 @@ public interface LibFuse {
   int fuse_reply_bmap(long request, long number);
 
   int fuse_req_interrupted(long request);
-
-  int fuse_lowlevel_notify_inval_entry(long channel, long parent, @In byte[] name, long length);
-
-  int fuse_lowlevel_notify_inval_inode(long channel, long inode, long offset, long length);
 }

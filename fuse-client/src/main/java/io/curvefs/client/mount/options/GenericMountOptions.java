@@ -56,7 +56,7 @@ final class GenericMountOptions {
               + String.join(", ", HANDLED_BY_MOUNT)
               + ". The default is nosuid,nodev.",
           "With remount, mount.curvefs changes these flags and ro on an existing mount;"
-              + " changing any other option requires an unmount.",
+              + " 'curvefs upgrade' changes most other options.",
           "Accepted for fstab(5) and systemd.mount(5), with no effect on the mount itself: "
               + String.join(", ", IGNORED)
               + ", x-...");

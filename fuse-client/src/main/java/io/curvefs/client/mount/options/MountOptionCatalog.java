@@ -232,6 +232,11 @@ final class MountOptionCatalog {
               + " 2048",
           "1");
 
+  static final MountOptionDefinition<Boolean> NO_RESTART =
+      RUNNING.toggle(
+          "norestart",
+          "run without a supervisor: the mount dies with its process, and cannot be upgraded in place");
+
   /** Handled by {@code mount.curvefs}. */
   static final MountOptionDefinition<Path> LOG_FILE =
       RUNNING.add(

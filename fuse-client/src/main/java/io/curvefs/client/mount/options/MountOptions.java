@@ -69,6 +69,7 @@ public record MountOptions(
   public MountOptions {
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
+    isOn(MountOptionCatalog.NO_RESTART, given); // rejects a value
     if (isTooSmall(memoryBudgetBytes, MountOptionCatalog.MEMORY_BUDGET)) {
       throw new IllegalArgumentException(
           "option memory_budget must be at least "
@@ -175,6 +176,11 @@ public record MountOptions(
       }
     }
     return options;
+  }
+
+  /** Whether mount.curvefs is to run the mount under a supervisor. */
+  public boolean restarts() {
+    return !isOn(MountOptionCatalog.NO_RESTART, given);
   }
 
   private static long sizeOrAuto(MountOptionDefinition<Long> option, Map<String, String> given) {

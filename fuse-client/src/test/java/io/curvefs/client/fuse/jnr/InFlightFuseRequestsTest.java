@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.util.ArrayList;
 import java.util.List;
@@ -21,7 +22,7 @@ class InFlightFuseRequestsTest {
   private final List<Long> interrupted = new CopyOnWriteArrayList<>();
   private final List<Long> served = new CopyOnWriteArrayList<>();
   private final InFlightFuseRequests requests =
-      new InFlightFuseRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime);
+      new InFlightFuseRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime, MountState.inMemory());
 
   private static long header(int opcode, long unique, long node, int thread) {
     long header = NativeMemory.allocate(128);

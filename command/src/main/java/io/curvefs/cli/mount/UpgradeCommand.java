@@ -1,0 +1,64 @@
+package io.curvefs.cli.mount;
+
+import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountSupervisor;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.localcluster.CurvefsHome;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Hands a running mount to the version of this command. */
+@Command(
+    name = "upgrade",
+    description =
+        "Switch a running mount to this version, or to other options. Programs see a short pause;"
+            + " if the new version does not start, the old one continues.")
+public final class UpgradeCommand implements Callable<Integer> {
+  @Parameters(index = "0", paramLabel = "DIR", description = "Mount point.")
+  private Path directory;
+
+  @Option(
+      names = "-o",
+      paramLabel = "OPT[,OPT=VALUE...]",
+      description = "Mount options to add to the current ones, or to change. Use absolute paths.")
+  private List<String> options = new ArrayList<>();
+
+  @Option(
+      names = "--replace-options",
+      description = "Use only the options given with -o; all others return to their defaults.")
+  private boolean replacesOptions;
+
+  @Override
+  public Integer call() throws Exception {
+    Path point =
+        MountTable.at(directory)
+            .filter(MountTable.MountEntry::isCurveFs)
+            .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"))
+            .point();
+    long worker =
+        MountSupervisor.upgrade(
+            MountControlClient.containing(point),
+            new MountSupervisor.UpgradeRequest(
+                CurvefsHome.ofThisProcess().mountCurvefs(),
+                build(),
+                String.join(",", options),
+                replacesOptions),
+            warning -> System.err.println("curvefs: warning: " + TerminalEscaper.escape(warning)));
+    System.out.println(point + " is upgraded; its worker is process " + worker);
+    return 0;
+  }
+
+  /** Returns the directory of this process's jars. */
+  private static String build() {
+    String first = System.getProperty("java.class.path").split(File.pathSeparator, -1)[0];
+    return String.valueOf(Path.of(first).toAbsolutePath().getParent());
+  }
+}

@@ -1,0 +1,193 @@
+package io.curvefs.e2e.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.mount.MountSupervisor;
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Python;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** How workers follow each other, and how a supervised mount ends. */
+@Timeout(300)
+class SupervisorTest {
+  private static final Duration SOON = Duration.ofSeconds(120);
+
+  private static Cluster cluster;
+
+  /** Holds the locks for which programs in the mounts under test wait. */
+  private static Mount other;
+
+  @TempDir Path directory;
+  private final List<Python> programs = new ArrayList<>();
+
+  @BeforeAll
+  static void start() {
+    cluster = SharedCluster.get();
+    other = cluster.mount(SharedCluster.newFileSystem(), "norestart");
+  }
+
+  @AfterAll
+  static void stop() {
+    other.unmount();
+  }
+
+  @AfterEach
+  void endPrograms() {
+    programs.forEach(Python::close);
+    programs.clear();
+  }
+
+  private static String source() {
+    return cluster.addresses() + "/" + other.fileSystem();
+  }
+
+  /** Runs mount.curvefs again for a mount, with variables in its environment. */
+  private Shell.Result launch(Mount mount, String variables, String arguments) {
+    return Shell.tryBash(
+        directory,
+        "%s %s %s %s -o cache_size=0,log_file=log %s"
+            .formatted(variables, Checkout.MOUNT, source(), mount.root(), arguments));
+  }
+
+  private Mount mountWith(String variables) {
+    Mount mount = cluster.unmounted(other.fileSystem());
+    launch(mount, variables, "").ok();
+    return mount;
+  }
+
+  private Python opened(Mount mount, String name) {
+    Python program = new Python("import fcntl, os\n");
+    programs.add(program);
+    program.run("f = os.open('%s', os.O_RDWR | os.O_CREAT)".formatted(mount.path(name)));
+    return program;
+  }
+
+  /** Returns a program whose lock request the mount has read and not answered. */
+  private Python waiter(Mount mount, String name) {
+    Python waiter = opened(mount, name);
+    double before = lockRequests(mount);
+    waiter.begin("fcntl.flock(f, fcntl.LOCK_EX)");
+    Await.until("the lock request", SOON, () -> lockRequests(mount) > before);
+    return waiter;
+  }
+
+  private static double lockRequests(Mount mount) {
+    return mount.counted(name -> name.contains("operation=SET_LOCK"));
+  }
+
+  private static void assertDead(Mount mount) {
+    assertThat(Shell.run("stat", "-f", mount.root()).err()).contains("not connected");
+  }
+
+  @Test
+  void a_request_in_flight_survives_a_crash_failed_upgrades_and_a_new_supervisor()
+      throws IOException {
+    Python holder = opened(other, "resent");
+    holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
+    Mount mount = cluster.unmounted(other.fileSystem());
+    launch(mount, "PATH=" + mount.path("bin") + ":$PATH", "").ok();
+    ProcessHandle supervisor = mount.supervisor();
+    Python waiter = waiter(mount, "resent");
+
+    mount.killWorker();
+    long restarted = mount.pid();
+    assertThat(directory.resolve("log")).content().contains("killed by signal 9; restarting");
+
+    assertThat(mount.upgrade("ro").oneLineError()).contains("option ro cannot change");
+    assertThat(mount.pid()).as("after a failure before the pause").isEqualTo(restarted);
+    try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      assertThat(mount.upgrade("metrics=127.0.0.1:" + taken.getLocalPort()).oneLineError())
+          .contains("continues as before", "option metrics");
+      assertThat(mount.pid()).as("after a failure in the pause").isNotEqualTo(restarted);
+      assertThat(launch(mount, "", "--take-over -o metrics=127.0.0.1:" + taken.getLocalPort()).exit())
+          .isEqualTo(32);
+    }
+    assertThat(mount.supervisor()).isEqualTo(supervisor);
+
+    launch(mount, "", "--take-over").ok();
+    Mount.awaitEnd(supervisor);
+    assertThat(waiter.hasAnswered()).isFalse();
+    holder.close();
+    assertThat(waiter.answer()).isEqualTo("ok");
+
+    endPrograms();
+    ProcessHandle second = mount.supervisor();
+    second.destroy();
+    Mount.awaitEnd(second);
+    assertThat(mount.isMounted()).isFalse();
+  }
+
+  @Test
+  void without_resending_an_upgrade_keeps_a_waiter_and_a_crash_fails_it() {
+    Python holder = opened(other, "old-kernel");
+    holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
+    Mount mount = mountWith("CURVEFS_JAVA_FLAGS+=' -Dcurvefs.fuse.resend=false'");
+    Python kept = waiter(mount, "old-kernel");
+    mount.upgrade("access_log=" + directory.resolve("access")).ok();
+    holder.run("fcntl.flock(f, fcntl.LOCK_UN)");
+    assertThat(kept.answer()).isEqualTo("ok");
+    kept.run("fcntl.flock(f, fcntl.LOCK_UN)");
+
+    holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
+    Python failed = waiter(mount, "old-kernel");
+    mount.killWorker();
+    assertThat(failed.answer()).isEqualTo("ECONNABORTED");
+    assertThat(Shell.run("getfattr", "-n", "curvefs.access_log", mount.root()).ok().out())
+        .as("the options of the upgrade, after the crash")
+        .contains(directory.resolve("access").toString());
+
+    endPrograms();
+    ProcessHandle supervisor = mount.supervisor();
+    mount.unmount();
+    Mount.awaitEnd(supervisor);
+  }
+
+  @Test
+  void the_supervisor_gives_up_if_no_successor_starts_and_waiting_programs_fail()
+      throws IOException {
+    Python holder = opened(other, "given-up");
+    holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
+    Path flags = Files.writeString(directory.resolve("flags"), "");
+    Mount mount = mountWith("CURVEFS_JAVA_FLAGS+=' @" + flags + "'");
+    ProcessHandle supervisor = mount.supervisor();
+    Python waiter = waiter(mount, "given-up");
+
+    Files.writeString(flags, "-XX:+NoSuchFlag");
+    assertThat(mount.upgrade().oneLineError()).contains("exited with status 1");
+    mount.killWorker();
+    assertThat(waiter.answer()).isEqualTo("ECONNABORTED");
+    Mount.awaitEnd(supervisor);
+    assertDead(mount);
+    assertThat(directory.resolve("log")).content().contains("NoSuchFlag", "giving up after 5");
+    Shell.run("umount", "-l", mount.root()).ok();
+  }
+
+  @Test
+  void a_mount_with_norestart_has_no_supervisor_and_says_why_it_cannot_be_upgraded() {
+    assertThat(MountSupervisor.of(ProcessHandle.of(other.pid()).orElseThrow())).isEmpty();
+    assertThat(InProcessCommand.curvefs("upgrade", directory).oneLineError())
+        .contains("not a CurveFS mount point");
+    assertThat(other.upgrade().oneLineError()).contains("no supervisor", "norestart");
+    assertThat(launch(other, "", "--take-over").oneLineError())
+        .contains("cannot take over", "norestart");
+  }
+}

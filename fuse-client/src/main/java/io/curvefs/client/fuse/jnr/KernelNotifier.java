@@ -1,0 +1,95 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeThreads;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+
+/**
+ * Sends notifications to the kernel; see enum fuse_notify_code of linux/fuse.h. Errors are ignored:
+ * they mean that the kernel has nothing cached, or that the mount is gone. Thread-safe.
+ *
+ * <p>Invalidating pages or a name waits, uninterruptibly, for requests in flight. If the process is
+ * killed meanwhile, the waiting thread cannot exit until a successor answers those requests. Such
+ * notifications are therefore sent by threads that do not share the process's descriptors, so that
+ * the successor can get its file locks and ports.
+ */
+final class KernelNotifier {
+  private static final int INVAL_INODE = 2;
+  private static final int INVAL_ENTRY = 3;
+  private static final int RESEND = 7;
+
+  /** struct fuse_out_header: length, the notification's code, and 0 as the request id. */
+  private static final int HEADER_BYTES = 16;
+
+  private final FuseConnection connection;
+  private final ExecutorService isolatedThreads;
+
+  KernelNotifier(FuseConnection connection) {
+    this.connection = connection;
+    this.isolatedThreads =
+        Executors.newCachedThreadPool(
+            work -> AbandonableCallRunner.daemon("fuse-notify", () -> runIsolated(work)));
+  }
+
+  private void runIsolated(Runnable work) {
+    write(-1, message(RESEND, 0)); // loads the classes that sending needs
+    NativeThreads.keepOnlyDescriptor(connection.notificationDescriptor());
+    work.run();
+  }
+
+  /** Has the kernel queue all requests again that were read but not answered. */
+  static void resend(int descriptor) {
+    write(descriptor, message(RESEND, 0));
+  }
+
+  /** Invalidates the cached attributes of an inode, including its length. Does not block. */
+  void invalidateAttributes(long kernelInode) {
+    write(connection.descriptor(), inodeMessage(kernelInode, -1));
+  }
+
+  /**
+   * Invalidates the cached attributes and all cached pages. Waits for reads of those pages that are
+   * in flight.
+   */
+  void dropPages(long kernelInode) {
+    writeIsolated(inodeMessage(kernelInode, 0));
+  }
+
+  /** Invalidates a directory entry. Waits for the kernel's lock of the directory. */
+  void invalidateEntry(long kernelParent, ByteString name) {
+    writeIsolated(
+        message(INVAL_ENTRY, 2 * Long.BYTES + name.size() + 1)
+            .putLong(kernelParent)
+            .putInt(name.size())
+            .putInt(0)
+            .put(name.asReadOnlyByteBuffer()));
+  }
+
+  private static ByteBuffer inodeMessage(long kernelInode, long offset) {
+    return message(INVAL_INODE, 3 * Long.BYTES).putLong(kernelInode).putLong(offset);
+  }
+
+  private static ByteBuffer message(int code, int bodyBytes) {
+    int bytes = HEADER_BYTES + bodyBytes;
+    return ByteBuffer.allocate(bytes)
+        .order(ByteOrder.nativeOrder())
+        .putInt(bytes)
+        .putInt(code)
+        .putLong(0);
+  }
+
+  private void writeIsolated(ByteBuffer message) {
+    int descriptor = connection.notificationDescriptor();
+    CompletableFuture.runAsync(() -> write(descriptor, message), isolatedThreads).join();
+  }
+
+  private static void write(int descriptor, ByteBuffer message) {
+    LibC.INSTANCE.write(descriptor, message.array(), message.capacity());
+  }
+}

@@ -1,0 +1,129 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.mount.HandoverSocket.HandoverMessage;
+import io.curvefs.client.state.MountState;
+import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+
+/**
+ * The new worker's side of an upgrade; the other side is {@link HandoverSender}. Until {@link
+ * #stopPredecessor} returns, the exit of this process leaves the old worker running.
+ */
+final class HandoverReceiver {
+  private static final int LOCK_EX_NB = 2 | 4;
+  private static final int ESTALE = 116;
+  private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
+
+  /** Longer than all timeouts of the old worker together. */
+  private static final Duration STOP_TIMEOUT = Duration.ofMinutes(4);
+
+  private final HandoverSocket socket;
+  private final MountIdentity identity;
+  private final int fuseDescriptor;
+  private final MemoryFile stateFile;
+  private int lock = -1;
+
+  /** Asks the worker of a mount for its descriptors. That worker continues to serve. */
+  HandoverReceiver(MountControlClient mount) throws IOException {
+    this.socket = connect(mount);
+    HandoverMessage offer = expect(HandoverSender.OFFER);
+    String[] parts = offer.text().split(" ", 3);
+    MountState.requireReadable(Long.parseLong(parts[1]));
+    if (offer.descriptors().size() < 2) {
+      throw new IOException("the descriptors of the old worker did not arrive: see ulimit -n");
+    }
+    this.identity = MountIdentity.decode(parts[2]);
+    this.fuseDescriptor = offer.descriptors().get(0);
+    this.stateFile = new MemoryFile(offer.descriptors().get(1));
+  }
+
+  private static HandoverSocket connect(MountControlClient mount) throws IOException {
+    Path directory =
+        Files.createTempDirectory(
+            HandoverSocket.parentDirectory(), HandoverSocket.DIRECTORY_PREFIX);
+    String token =
+        directory.getFileName().toString().substring(HandoverSocket.DIRECTORY_PREFIX.length());
+    try (HandoverSocket listener = HandoverSocket.listen(directory)) {
+      AbandonableCallRunner.await(
+          "the mount at " + mount.root(),
+          AbandonableCallRunner.start("handover", () -> request(mount, token)),
+          HandoverSender.RESPONSE_TIMEOUT);
+      return listener.accept(HandoverSender.RESPONSE_TIMEOUT);
+    } finally {
+      Files.deleteIfExists(directory.resolve(HandoverSocket.FILE));
+      Files.delete(directory);
+    }
+  }
+
+  private static byte[] request(MountControlClient mount, String token) throws IOException {
+    try {
+      return mount.attribute(MountControlHandler.HANDOVER + token);
+    } catch (MountControlClient.AttributeException e) {
+      String reason =
+          switch (e.errno) {
+            case MountControlClient.NO_DATA ->
+                "it was mounted with norestart or by an earlier version; unmount it and mount it again";
+            case Errno.EACCES -> "another user has mounted it";
+            case Errno.ENOENT, ESTALE ->
+                "its worker does not see %s; set CURVEFS_HANDOVER_DIR to a directory that both share"
+                    .formatted(HandoverSocket.parentDirectory());
+            default -> e.getMessage();
+          };
+      throw new IOException("cannot take over " + mount.root() + ": " + reason, e);
+    }
+  }
+
+  private HandoverMessage expect(String prefix) throws IOException {
+    HandoverMessage message = socket.receive(HandoverSender.RESPONSE_TIMEOUT);
+    if (message.text().startsWith(HandoverSender.REFUSED)) {
+      throw new IOException(message.text().substring(HandoverSender.REFUSED.length()));
+    }
+    if (!message.text().startsWith(prefix)) {
+      throw new IOException("the old worker exited during the handover");
+    }
+    return message;
+  }
+
+  MountIdentity identity() {
+    return identity;
+  }
+
+  /** Returns the descriptor through which the old worker reads requests. */
+  int fuseDescriptor() {
+    return fuseDescriptor;
+  }
+
+  MemoryFile stateFile() {
+    return stateFile;
+  }
+
+  /**
+   * Has the old worker prepare its state, and waits until it has exited. Its supervisor does not
+   * restart it before {@link #finish} or the exit of this process.
+   */
+  void stopPredecessor(Runnable progress) throws IOException {
+    // The lock belongs to an open file, so that must not be the one that was received.
+    lock = LibC.INSTANCE.open(stateFile.path().toString(), LibC.O_CLOEXEC, 0);
+    if (lock < 0 || LibC.INSTANCE.flock(lock, LOCK_EX_NB) != 0) {
+      throw new IOException("cannot lock the mount's state: " + Errno.text(Errno.last()));
+    }
+    socket.send(HandoverSender.STOP);
+    long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
+    while (!socket.awaitReadable(PROGRESS_INTERVAL) && System.nanoTime() - deadline < 0) {
+      progress.run();
+    }
+    expect(HandoverSender.PREPARED);
+    socket.receive(HandoverSender.RESPONSE_TIMEOUT); // it ends with that process
+    socket.close();
+  }
+
+  /** Lets the old supervisor see who is responsible for the mount now. */
+  void finish() {
+    LibC.INSTANCE.close(lock);
+  }
+}

@@ -1,0 +1,121 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+
+/**
+ * What the first worker of a mount has settled with the kernel, and no successor can change.
+ *
+ * @param entry the mount table's entry when it was mounted
+ * @param fileSystem the UUID of the file system
+ * @param root the directory that is mounted, which may have been renamed since
+ * @param localLocks whether the kernel handles file locks, for whatever reason
+ * @param options the values of the fixed options by name
+ */
+record MountIdentity(
+    MountTable.MountEntry entry,
+    String fileSystem,
+    InodeId root,
+    boolean localLocks,
+    Map<String, String> options) {
+  private static final String OPTION = "option.";
+  private static final String FLAGS = "flags";
+
+  static Map<String, String> fixedOptions(MountOptions options) {
+    boolean writeback = options.writeback().enabled();
+    Map<String, String> fixed = new TreeMap<>();
+    fixed.put("ro", onOrOff(options.readOnly()));
+    fixed.put("subdir", options.subDirectory());
+    fixed.put("allow_other", onOrOff(options.allowOther()));
+    fixed.put("local_locks", onOrOff(options.localLocks()));
+    fixed.put("noacl", onOrOff(!options.acls()));
+    fixed.put("no_open", onOrOff(options.noOpen()));
+    fixed.put("passthrough", onOrOff(options.passthrough()));
+    fixed.put("norestart", onOrOff(!options.restarts()));
+    fixed.put("writeback", onOrOff(writeback));
+    fixed.put("writeback_dir", writeback ? FileNameCodec.of(options.writeback().directory()) : "");
+    fixed.put(FLAGS, String.join(",", new TreeSet<>(options.passed())));
+    return fixed;
+  }
+
+  private static String onOrOff(boolean isOn) {
+    return isOn ? "on" : "off";
+  }
+
+  /** Checks that a successor's options leave the fixed ones as they are. */
+  void requireSameOptions(MountOptions successor) throws IOException {
+    for (Map.Entry<String, String> wanted : fixedOptions(successor).entrySet()) {
+      String name = wanted.getKey();
+      String current = options.getOrDefault(name, wanted.getValue());
+      if (!current.equals(wanted.getValue())) {
+        throw new IOException(
+            name.equals(FLAGS)
+                ? "the flags '%s' cannot change to '%s' in an upgrade: use 'mount -o remount'"
+                    .formatted(current, wanted.getValue())
+                : "option %s cannot change from %s to %s while mounted: unmount and mount again"
+                    .formatted(name, current, wanted.getValue()));
+      }
+    }
+  }
+
+  /** Checks that a successor has connected to the mounted file system. */
+  void requireFileSystem(String uuid) throws IOException {
+    if (!uuid.equals(fileSystem)) {
+      throw new IOException(
+          "%s is a mount of another file system, %s (%s)"
+              .formatted(entry.point(), entry.source(), fileSystem));
+    }
+  }
+
+  /** Returns fields of the form "name=value", each ended by a NUL. */
+  String encode() {
+    Map<String, String> fields = new TreeMap<>();
+    fields.put("point", FileNameCodec.of(entry.point()));
+    fields.put("type", entry.type());
+    fields.put("source", entry.source());
+    fields.put("device", entry.device());
+    fields.put("uuid", fileSystem);
+    fields.put("root", Long.toString(root.value()));
+    fields.put("local_locks", Boolean.toString(localLocks));
+    options.forEach((name, value) -> fields.put(OPTION + name, value));
+    return fields.entrySet().stream()
+        .map(field -> field.getKey() + "=" + field.getValue() + "\0")
+        .collect(Collectors.joining());
+  }
+
+  /** Reverses {@link #encode}, ignoring unknown fields. */
+  static MountIdentity decode(String text) {
+    Map<String, String> fields = new TreeMap<>();
+    Map<String, String> options = new TreeMap<>();
+    for (String field : text.split("\0", -1)) {
+      int equals = field.indexOf('=');
+      if (field.startsWith(OPTION)) {
+        options.put(field.substring(OPTION.length(), equals), field.substring(equals + 1));
+      } else if (equals > 0) {
+        fields.put(field.substring(0, equals), field.substring(equals + 1));
+      }
+    }
+    return new MountIdentity(
+        new MountTable.MountEntry(
+            FileNameCodec.path(field(fields, "point")),
+            field(fields, "type"),
+            field(fields, "source"),
+            field(fields, "device"),
+            "/"),
+        field(fields, "uuid"),
+        new InodeId(Long.parseLong(field(fields, "root"))),
+        Boolean.parseBoolean(field(fields, "local_locks")),
+        options);
+  }
+
+  private static String field(Map<String, String> fields, String name) {
+    return Objects.requireNonNull(fields.get(name), name);
+  }
+}
