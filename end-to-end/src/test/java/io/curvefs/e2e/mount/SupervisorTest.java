@@ -11,6 +11,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -179,6 +180,42 @@ class SupervisorTest {
     assertDead(mount);
     assertThat(directory.resolve("log")).content().contains("NoSuchFlag", "giving up after 5");
     Shell.run("umount", "-l", mount.root()).ok();
+  }
+
+  /** The thread cannot exit before the successor, which needs the journal, has served the read. */
+  @Test
+  void a_worker_that_is_killed_while_it_invalidates_pages_does_not_block_its_successor() {
+    try (Cluster own = new Cluster(1)) {
+      own.createFileSystem(Storage.BUCKET, "fs");
+      Mount writer = own.mount("fs", "cache_size=0");
+      Shell.bash(writer.root(), "echo content > stuck");
+      Mount mount = own.mount("fs", "writeback");
+      Python reader = opened(mount, "stuck");
+      Python locker = opened(mount, "stuck");
+      ProcessHandle worker = ProcessHandle.of(mount.pid()).orElseThrow();
+      Shell.run("kill", "-STOP", own.s3().pid()).ok();
+      try {
+        reader.begin("os.pread(f, 4, 0)");
+        Await.until("the read", SOON, () -> isBlocked(reader.pid(), "*"));
+        Shell.bash(writer.root(), "truncate -s 6 stuck");
+        locker.begin("fcntl.flock(f, fcntl.LOCK_EX)");
+        Await.until("the invalidation", SOON, () -> isBlocked(worker.pid(), "fuse-notify"));
+        worker.destroyForcibly();
+        Await.until("the successor", SOON, () -> mount.log().contains("served again"));
+      } finally {
+        Shell.run("kill", "-CONT", own.s3().pid()).ok();
+      }
+      assertThat(reader.answer()).isEqualTo("b'cont'");
+      assertThat(locker.answer()).isEqualTo("ok");
+      Mount.awaitEnd(worker);
+      endPrograms();
+    }
+  }
+
+  /** Whether a thread whose name matches a shell pattern is in uninterruptible sleep. */
+  private static boolean isBlocked(long pid, String name) {
+    String script = "[[ $(cat /proc/%d/task/*/stat) == *'('%s') D '* ]]".formatted(pid, name);
+    return Shell.tryBash(Path.of("/"), script).exit() == 0;
   }
 
   @Test
