@@ -15,7 +15,9 @@ public final class ForcedUnmount {
 
   private ForcedUnmount() {}
 
-  /** Kills the mount's processes and detaches the mount. Unflushed writes may be lost. Idempotent. */
+  /**
+   * Kills the mount's processes and detaches the mount. Unflushed writes may be lost. Idempotent.
+   */
   public static void remove(Path root) throws IOException {
     if (MountTable.at(root).isEmpty()) {
       return;

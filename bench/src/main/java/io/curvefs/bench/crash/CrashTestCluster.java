@@ -142,7 +142,8 @@ final class CrashTestCluster {
     String source = LocalClusterArguments.addresses(ports) + "/" + FILE_SYSTEM;
     List<String> command =
         withCrashPoints(
-            crashPointFile, installation.mountCommand(source, root, "norestart," + NO_METADATA_CACHING));
+            crashPointFile,
+            installation.mountCommand(source, root, "norestart," + NO_METADATA_CACHING));
     retryDuringOutage(() -> installation.run(command));
   }
 

@@ -144,7 +144,8 @@ public final class MountCommand implements Callable<Integer> {
    * @param isAwaited whether a launcher is waiting for the line "mounted"
    * @param supervisor passes them on to {@code curvefs upgrade}
    */
-  private record LauncherNotifier(boolean isAwaited, @Nullable SupervisorLink supervisor) implements MountProcess.StartupListener {
+  private record LauncherNotifier(boolean isAwaited, @Nullable SupervisorLink supervisor)
+      implements MountProcess.StartupListener {
     @Override
     public void onProgress() {
       if (isAwaited) {

@@ -265,7 +265,10 @@ public final class Quickstart {
     }
     long worker = MountControlClient.containing(paths.mount()).pid();
     long pid =
-        ProcessHandle.of(worker).flatMap(MountSupervisor::of).map(ProcessHandle::pid).orElse(worker);
+        ProcessHandle.of(worker)
+            .flatMap(MountSupervisor::of)
+            .map(ProcessHandle::pid)
+            .orElse(worker);
     BackgroundProcess.mount(paths, settings).writePidFile(pid);
     out.printf(
         "%-12s %s at %s (process %d)%n",

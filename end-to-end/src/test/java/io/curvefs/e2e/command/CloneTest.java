@@ -206,7 +206,8 @@ class CloneTest {
         """;
     Shell.Result cut =
         Shell.tryBash(
-            Path.of("/"), script.formatted(Checkout.CURVEFS, killed.root(), killed.supervisor().pid()));
+            Path.of("/"),
+            script.formatted(Checkout.CURVEFS, killed.root(), killed.supervisor().pid()));
     Shell.run("umount", "-l", killed.root()).ok();
     assertThat(cut.exit()).isOne();
     assertThat(cut.err()).contains("kill/dst is incomplete");

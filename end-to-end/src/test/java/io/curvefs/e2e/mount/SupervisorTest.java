@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** How workers follow each other, and how a supervised mount ends. */
 @Timeout(300)
 class SupervisorTest {
-  private static final Duration SOON = Duration.ofSeconds(120);
+  private static final Duration SOON = Duration.ofMinutes(2);
 
   private static Cluster cluster;
 
@@ -119,7 +119,8 @@ class SupervisorTest {
       assertThat(mount.upgrade("metrics=127.0.0.1:" + taken.getLocalPort()).oneLineError())
           .contains("continues as before", "option metrics");
       assertThat(mount.pid()).as("after a failure in the pause").isNotEqualTo(restarted);
-      assertThat(launch(mount, "", "--take-over -o metrics=127.0.0.1:" + taken.getLocalPort()).exit())
+      assertThat(
+              launch(mount, "", "--take-over -o metrics=127.0.0.1:" + taken.getLocalPort()).exit())
           .isEqualTo(32);
     }
     assertThat(mount.supervisor()).isEqualTo(supervisor);

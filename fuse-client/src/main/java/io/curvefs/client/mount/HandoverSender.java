@@ -34,7 +34,7 @@ final class HandoverSender {
   static final String REFUSED = "refused ";
 
   static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(60);
-  private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(120);
+  private static final Duration FLUSH_TIMEOUT = Duration.ofMinutes(2);
   private static final Duration PREPARE_TIMEOUT = Duration.ofSeconds(30);
 
   /** A request in flight may depend on one that is still queued, so the first pauses are short. */

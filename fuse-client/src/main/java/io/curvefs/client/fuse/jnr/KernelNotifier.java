@@ -90,6 +90,8 @@ final class KernelNotifier {
   }
 
   private static void write(int descriptor, ByteBuffer message) {
-    LibC.INSTANCE.write(descriptor, message.array(), message.capacity());
+    byte[] bytes = new byte[message.capacity()];
+    message.get(0, bytes);
+    LibC.INSTANCE.write(descriptor, bytes, bytes.length);
   }
 }

@@ -22,7 +22,8 @@ class InFlightFuseRequestsTest {
   private final List<Long> interrupted = new CopyOnWriteArrayList<>();
   private final List<Long> served = new CopyOnWriteArrayList<>();
   private final InFlightFuseRequests requests =
-      new InFlightFuseRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime, MountState.inMemory());
+      new InFlightFuseRequests(
+          thread -> thread == KILLED, interrupted::add, System::nanoTime, MountState.inMemory());
 
   private static long header(int opcode, long unique, long node, int thread) {
     long header = NativeMemory.allocate(128);
