@@ -20,6 +20,16 @@ public interface FileIo {
   /** Applies the metadata returned by an open, which then also applies to the other handles. */
   void opened(NamespaceClient.OpenedInode opened);
 
+  /**
+   * Replaces {@link #opened} for a handle of an earlier worker. Sends no request.
+   *
+   * @param generation the file's {@link Attributes#generation} at the open
+   */
+  default void inherited(int generation) {}
+
+  /** Sets the listener for later writes, in place of any earlier one. */
+  void setDurabilityListener(DurabilityListener listener);
+
   /** Creates a tracker for one reader's access pattern, which drives read-ahead. */
   ReadPatternTracker stream(long readAheadBytesMax);
 

@@ -15,8 +15,6 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Tracks one I/O object for each file of a mount that is open or still has data to commit.
@@ -25,7 +23,6 @@ import org.slf4j.LoggerFactory;
  * @param <F> the type of the I/O objects
  */
 public final class FileIoRegistry<F extends FileIo> {
-  private static final Logger log = LoggerFactory.getLogger(FileIoRegistry.class);
   private static final int FLUSH_THREADS = 64;
 
   private final Function<InodeId, F> make;
@@ -133,7 +130,6 @@ public final class FileIoRegistry<F extends FileIo> {
       file.flush();
       return Optional.empty();
     } catch (IOException e) {
-      log.error("dirty data was lost in the final flush: {}", e.getMessage());
       return Optional.of(String.valueOf(e.getMessage()));
     }
   }

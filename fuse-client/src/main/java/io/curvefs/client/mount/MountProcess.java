@@ -160,7 +160,7 @@ public final class MountProcess implements AutoCloseable {
       warn(listener, path.warnings());
       this.data = path.fileIoProvider();
       this.finalFlush =
-          new UnmountFlusher(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
+          new UnmountFlusher(this::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
       UploadBacklog backlog = data.backlog();
       meta.reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
       InodeId root = inherited == null ? root(namespace, options) : inherited.root();
@@ -286,6 +286,10 @@ public final class MountProcess implements AutoCloseable {
 
     /** Reports, in one line, an option that was accepted but does not have its stated effect. */
     void warning(String line);
+  }
+
+  private void flushAll() {
+    data.flushAll().forEach(why -> log.error("dirty data was lost in the final flush: {}", why));
   }
 
   private void drop(boolean memoryOnly) throws IOException {

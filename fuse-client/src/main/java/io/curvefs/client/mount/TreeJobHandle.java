@@ -172,7 +172,10 @@ public final class TreeJobHandle implements AutoCloseable {
   private static IOException failure(Path path, int errno) {
     String name = FileNameCodec.of(path);
     if (errno == ErrorCode.EBADF.code()) {
-      return new IOException("the job in the mount of " + name + " has ended");
+      return new IOException(
+          "the job in the mount of "
+              + name
+              + " has ended; if the mount was restarted, run the command again");
     }
     return new IOException(
         switch (errno) {

@@ -120,14 +120,14 @@ final class CopyFileWriter {
     void create() throws IOException {
       CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
       try {
-        handle = vfs.createOpen(owner, parent.id, temporary, OWNER_ONLY).handle();
+        handle = vfs.createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EEXIST) {
           throw e;
         }
         Attributes stale = vfs.attributes(copy.namespace.fetchChild(parent.id, temporary));
         copy.unlink(parent, temporary, stale);
-        handle = vfs.createOpen(owner, parent.id, temporary, OWNER_ONLY).handle();
+        handle = vfs.createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
       }
       id = vfs.inodeOf(handle);
     }

@@ -4,6 +4,7 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -12,11 +13,13 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * Runs the tree jobs of a mount, which commands control through extended attributes. The command
  * chooses a random job id and appends it to each attribute's name. Thread-safe.
  */
-public final class TreeJobs implements ControlXattrs, AutoCloseable {
+public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoCloseable {
   /** Set on a directory, to a {@code TreeRequest}. */
   public static final String START = TREE_PREFIX + "start.";
 
@@ -61,6 +64,9 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
   private static final Duration POLL_TIMEOUT = Duration.ofSeconds(30);
 
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
+
+  /** How long after its last call a command may still fetch a result before an upgrade. */
+  private static final Duration RESULT_TIMEOUT = Duration.ofSeconds(5);
 
   private final boolean readOnly;
   private final boolean acls;
@@ -114,6 +120,33 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
 
   public void serve(TreeServices mount) {
     services = mount;
+    mount.namespace().state().register(this);
+  }
+
+  /** Gives short jobs time to end before an upgrade. */
+  @Override
+  public void flushAhead() {
+    long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
+    while (hasActiveJobs() && System.nanoTime() - deadline < 0) {
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
+    }
+  }
+
+  /** Jobs cannot be handed over, so they prevent an upgrade. */
+  @Override
+  public void prepare() throws IOException {
+    if (hasActiveJobs()) {
+      throw new IOException(
+          "a command such as 'curvefs copy' or 'curvefs remove' is running in the mount: try again when"
+              + " it has ended");
+    }
+  }
+
+  /** Whether a job is running, or its command has yet to fetch the result. */
+  private boolean hasActiveJobs() {
+    long recently = System.nanoTime() - RESULT_TIMEOUT.toNanos();
+    return jobs.values().stream()
+        .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
   }
 
   private TreeJob create(TreeRequest request, TreeServices mount) throws ErrorCodeException {
@@ -238,6 +271,9 @@ public final class TreeJobs implements ControlXattrs, AutoCloseable {
     TreeServices mount = services;
     if (mount == null || jobs.size() >= JOBS_MAX) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
+    }
+    if (mount.namespace().state().currentRequest().isResent()) {
+      throw new ErrorCodeException(ErrorCode.EBADF); // the job may have died with an earlier worker
     }
     TreeJob work =
         mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.vfs.PathWalkDentryTracker.Dentry;
 import io.curvefs.client.vfs.PathWalkDentryTracker.DentryKey;
 import io.curvefs.error.ErrorCode;
@@ -13,6 +15,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -42,6 +45,7 @@ public final class CloseToOpenNameResolver {
   private final NamespaceClient namespace;
   private final AttributeSource source;
   private final OpenRetryInodeHolds lookedUp;
+  private final RetryingThreads retrying;
   private volatile long retryPeriodEnd = System.nanoTime();
   private volatile @Nullable KernelDentryAccess kernel;
 
@@ -68,6 +72,10 @@ public final class CloseToOpenNameResolver {
     this.namespace = namespace;
     this.source = source;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
+    this.retrying = new RetryingThreads(namespace.state());
+    if (!retrying.all().isEmpty()) {
+      startRetryPeriod();
+    }
   }
 
   /** Starts tracking the entries that the kernel caches, unless opens may be that stale anyway. */
@@ -75,10 +83,14 @@ public final class CloseToOpenNameResolver {
     MetaOptions options = namespace.options();
     if (options.openCache().compareTo(options.entryTimeout()) < 0) {
       int sizeMax = Math.max(options.knownFiles(), MetaOptions.KNOWN_FILES);
-      kernel =
-          new KernelDentryAccess(
-              new PathWalkDentryTracker(options.entryTimeout(), sizeMax, System::nanoTime),
-              invalidator);
+      PathWalkDentryTracker dentries =
+          new PathWalkDentryTracker(
+              options.entryTimeout(), sizeMax, System::nanoTime, namespace.state());
+      // The id 0 would exempt every caller.
+      dentries.inherit(retrying.all().stream().filter(id -> id != 0).collect(Collectors.toSet()));
+      kernel = new KernelDentryAccess(dentries, invalidator);
+    } else {
+      namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
     }
   }
 
@@ -239,6 +251,7 @@ public final class CloseToOpenNameResolver {
     }
     for (Dentry dentry : stale) {
       letRetryPass(tracked.dentries, dentry, thread);
+      tracked.dentries.reportedStale(dentry);
     }
     return stale;
   }
@@ -260,8 +273,22 @@ public final class CloseToOpenNameResolver {
     }
   }
 
-  /** To be called before any request fails with ESTALE. */
-  public void startRetryPeriod() {
+  /**
+   * To be called before any request fails with ESTALE.
+   *
+   * @param thread the caller's thread id, or 0 if unknown
+   */
+  public void expectRetry(int thread) {
+    startRetryPeriod();
+    retrying.add(thread);
+  }
+
+  /** Whether an open may be the retry after an ESTALE. Call it once for each open. */
+  public boolean isRetry(int thread) {
+    return retrying.take(thread);
+  }
+
+  private void startRetryPeriod() {
     retryPeriodEnd = System.nanoTime() + RETRY_PERIOD.toNanos();
   }
 

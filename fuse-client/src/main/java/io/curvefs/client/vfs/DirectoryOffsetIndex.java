@@ -1,5 +1,6 @@
 package io.curvefs.client.vfs;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.DirectoryEntry;
 import java.lang.ref.SoftReference;
@@ -63,13 +64,13 @@ final class DirectoryOffsetIndex {
     private final int count;
     private final SoftReference<long[]> hashes;
 
-    private ListingPage(long number, ByteString after, List<DirectoryEntry> entries) {
+    private ListingPage(
+        long number, ByteString after, ByteString last, int count, long @Nullable [] hashes) {
       this.number = number;
       this.after = after;
-      this.last = entries.isEmpty() ? after : entries.get(entries.size() - 1).getName();
-      this.count = entries.size();
-      this.hashes =
-          new SoftReference<>(entries.stream().mapToLong(entry -> hash(entry.getName())).toArray());
+      this.last = last;
+      this.count = count;
+      this.hashes = new SoftReference<>(hashes);
     }
 
     /** Returns the position of the page's first entry. */
@@ -80,6 +81,15 @@ final class DirectoryOffsetIndex {
     /** Returns the name that precedes the page's first entry. */
     ByteString after() {
       return after;
+    }
+
+    ByteString last() {
+      return last;
+    }
+
+    /** Returns the hashes of the names, or null if they have been discarded. */
+    long @Nullable [] hashes() {
+      return hashes.get();
     }
 
     int count() {
@@ -149,10 +159,26 @@ final class DirectoryOffsetIndex {
 
   /** Assigns positions to the entries that follow {@link #lastName}. */
   ListingPage add(List<DirectoryEntry> entries, boolean end) {
-    ListingPage page = new ListingPage(end(), lastName(), entries);
-    latest = page.hashes.get();
+    return add(
+        entries.isEmpty() ? lastName() : entries.get(entries.size() - 1).getName(),
+        entries.size(),
+        entries.stream().mapToLong(entry -> hash(entry.getName())).toArray(),
+        end);
+  }
+
+  /**
+   * Adds a page without its entries.
+   *
+   * @param hashes null if they are unknown
+   */
+  @CanIgnoreReturnValue
+  ListingPage add(ByteString last, int count, long @Nullable [] hashes, boolean end) {
+    ListingPage page = new ListingPage(end(), lastName(), last, count, hashes);
+    if (hashes != null) {
+      latest = hashes;
+    }
     pages.add(page);
-    complete = end || entries.isEmpty();
+    complete = end || count == 0;
     namesKept += page.count;
     for (; namesKept > namesMax; firstKept++) {
       ListingPage oldest = pages.get(firstKept);
@@ -160,6 +186,10 @@ final class DirectoryOffsetIndex {
       namesKept -= oldest.count;
     }
     return page;
+  }
+
+  List<ListingPage> pages() {
+    return List.copyOf(pages);
   }
 
   /** Returns the page that contains a position, which must be less than {@link #end}. */
@@ -173,6 +203,7 @@ final class DirectoryOffsetIndex {
     return page;
   }
 
+  /** Successors read these hashes, so the function is part of the state's format. */
   private static long hash(ByteString name) {
     long hash = FNV_OFFSET;
     for (int i = 0; i < name.size(); i++) {

@@ -47,6 +47,9 @@ final class DirectoryStream {
   @GuardedBy("this")
   private final DirectoryOffsetIndex visited = new DirectoryOffsetIndex();
 
+  @GuardedBy("this")
+  private final DirectoryStreamRecords saved;
+
   /**
    * The state when the first page was requested.
    *
@@ -88,13 +91,25 @@ final class DirectoryStream {
     }
   }
 
+  /** Creates a stream with the offsets that the records hold, which are none for a new one. */
   DirectoryStream(
-      NamespaceClient namespace, SiblingReadAhead siblings, InodeId directory, InodeId parent) {
+      NamespaceClient namespace, SiblingReadAhead siblings, DirectoryStreamRecords saved) {
     this.siblings = siblings;
     this.namespace = namespace;
-    this.directory = directory;
-    this.parent = parent;
+    this.saved = saved;
+    this.directory = saved.directory();
+    this.parent = saved.parent();
     this.listing = namespace.beginListing();
+    saved.restore(visited);
+  }
+
+  /** Saves every offset for a successor, rather than only those of the last read. */
+  synchronized void saveAllOffsets() {
+    visited.pages().forEach(saved::saveHashes);
+  }
+
+  synchronized void close() {
+    saved.remove();
   }
 
   /**
@@ -125,6 +140,7 @@ final class DirectoryStream {
               && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
         visited.clear(); // rewinddir(3) must show new entries
+        saved.clear();
         current.clear();
         seekPages.clear();
       }
@@ -135,6 +151,12 @@ final class DirectoryStream {
     }
     if (at == 1 && !visitor.visit(DOT_DOT, parent, FileType.DIRECTORY, ++at)) {
       return;
+    }
+    if (visited.end() > 0) {
+      // The next read, or this one if it is resent, starts in a page that this one visits.
+      DirectoryOffsetIndex.ListingPage first = visited.find(Math.min(at - DOTS, visited.end() - 1));
+      saved.retainHashes(first);
+      saved.saveHashes(first);
     }
     for (PageEntries names = loadPageAt(at - DOTS); names != null; names = loadPageAt(at - DOTS)) {
       DirectoryEntry entry = names.entries[(int) (at - DOTS - names.page.number())];
@@ -179,6 +201,7 @@ final class DirectoryStream {
           new PageEntries(
               visited.add(loaded.entries(), loaded.last()),
               loaded.entries().toArray(new DirectoryEntry[0]));
+      saved.addPage(names.page, loaded.last());
       current = new SoftReference<>(names);
     }
     if (names == null || !names.page.contains(number)) {
@@ -193,6 +216,7 @@ final class DirectoryStream {
         names = new PageEntries(page, reload(page));
         seekPages.put(page, new SoftReference<>(names));
       }
+      saved.saveHashes(page);
       current = new SoftReference<>(names);
     }
     return names;

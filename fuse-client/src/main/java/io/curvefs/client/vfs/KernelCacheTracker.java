@@ -23,6 +23,7 @@ final class KernelCacheTracker implements FileDataListener {
   private final InodeMap<CachedVersions> versions;
 
   private volatile @Nullable StalePageListener stalePageListener;
+  private volatile boolean mayHaveUntrackedPages;
 
   /**
    * Creates a tracker.
@@ -47,6 +48,23 @@ final class KernelCacheTracker implements FileDataListener {
     stalePageListener = listener;
   }
 
+  /**
+   * Records that the kernel may have pages of any file from an earlier worker. An open drops them
+   * anyway; without opens, they are dropped when the file is first tracked.
+   */
+  void assumeUntrackedPages() {
+    mayHaveUntrackedPages = true;
+  }
+
+  CachedVersions versionsOf(InodeId inode) {
+    return orNothing(versions.get(inode));
+  }
+
+  /** Adopts an earlier worker's {@link #versionsOf}. */
+  void restore(InodeId inode, CachedVersions cached) {
+    versions.update(inode, before -> cached);
+  }
+
   private void onRemoval(InodeId inode, CachedVersions last) {
     if (last.pages != NONE) {
       notifyStale(inode);
@@ -61,7 +79,7 @@ final class KernelCacheTracker implements FileDataListener {
   }
 
   /** The data versions of the length and the pages that the kernel has cached. */
-  private record CachedVersions(long length, long pages) {
+  record CachedVersions(long length, long pages) {
     static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
 
     byte[] encode() {
@@ -87,8 +105,10 @@ final class KernelCacheTracker implements FileDataListener {
         attributes.id(),
         s -> {
           CachedVersions before = orNothing(s);
-          stale[0] = stalePageListener != null && before.pages != NONE && before.pages != version;
-          return new CachedVersions(version, stale[0] ? version : before.pages);
+          boolean outdated =
+              stalePageListener != null && before.pages != NONE && before.pages != version;
+          stale[0] = outdated || (s == null && mayHaveUntrackedPages);
+          return new CachedVersions(version, outdated ? version : before.pages);
         });
     if (stale[0]) {
       notifyStale(attributes.id());

@@ -11,7 +11,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import org.jspecify.annotations.Nullable;
 
-/** Open directories and their handles. Thread-safe. */
+/** Open directories and their handles, including those of earlier workers. Thread-safe. */
 public final class OpenDirectories {
   /**
    * Number of entries returned with attributes after a seek. Usually only one is needed, and each
@@ -19,7 +19,7 @@ public final class OpenDirectories {
    */
   private static final int ENTRIES_AFTER_SEEK = 4;
 
-  private final HandleTable<DirectoryStream> streams = new HandleTable<>();
+  private final HandleTable<DirectoryStream> streams;
   private final NamespaceClient namespace;
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
@@ -37,6 +37,10 @@ public final class OpenDirectories {
     this.files = files;
     this.kernelCache = kernelCache;
     this.root = root;
+    this.streams = new HandleTable<>(namespace.state());
+    for (DirectoryStreamRecords saved : DirectoryStreamRecords.inherit(namespace.state())) {
+      streams.inherit(saved.handle(), new DirectoryStream(namespace, siblings, saved));
+    }
   }
 
   public long open(InodeId directory) throws ErrorCodeException {
@@ -46,9 +50,24 @@ public final class OpenDirectories {
     }
     boolean top = directory.equals(root) || attributes.parent() == 0;
     InodeId parent = top ? directory : new InodeId(attributes.parent());
-    DirectoryStream stream = new DirectoryStream(namespace, siblings, directory, parent);
-    stream.begin(); // at this point the kernel can still retry the lookup
-    return streams.add(stream);
+    long handle = streams.nextForReply();
+    DirectoryStream stream =
+        new DirectoryStream(
+            namespace,
+            siblings,
+            DirectoryStreamRecords.add(namespace.state(), handle, directory, parent));
+    try {
+      stream.begin(); // at this point the kernel can still retry the lookup
+    } catch (ErrorCodeException | RuntimeException e) {
+      stream.close();
+      throw e;
+    }
+    streams.put(handle, stream);
+    return handle;
+  }
+
+  public boolean isOpen(long handle) {
+    return streams.contains(handle);
   }
 
   /** Receives directory entries until its buffer is full. */
@@ -119,7 +138,12 @@ public final class OpenDirectories {
   }
 
   public void release(long handle) throws ErrorCodeException {
-    streams.remove(handle);
+    streams.remove(handle).close();
+  }
+
+  /** See {@link DirectoryStream#saveAllOffsets}. */
+  void saveAllOffsets() {
+    streams.values().forEach(DirectoryStream::saveAllOffsets);
   }
 
   int count() {

@@ -7,12 +7,14 @@ import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -21,15 +23,24 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Open files and their handles. All handles of a file share one {@link FileIo}. Thread-safe. */
+/**
+ * Open files and their handles, including those of earlier workers. All handles of a file share one
+ * {@link FileIo}. Thread-safe.
+ */
 final class OpenFiles {
   private final NamespaceClient namespace;
   private final FileIoProvider data;
   private final KernelCacheTracker kernelCache;
   private final long readAheadBytesMax;
-  private final HandleTable<FileHandle> handles = new HandleTable<>();
+  private final HandleTable<FileHandle> handles;
+  private final MountState state;
+
+  /** Files whose pages in the kernel may differ from their data because of a restart. */
+  private final Set<InodeId> writtenBeforeRestart = new HashSet<>();
+
   private volatile @Nullable OpenListener listener;
 
   @GuardedBy("this")
@@ -51,9 +62,21 @@ final class OpenFiles {
     /** Held shared by writes, and exclusively while holes are filled with zeros. */
     final ReadWriteLock writing = new ReentrantReadWriteLock();
 
+    /** Null until the file is opened for writing. Guarded by the {@link OpenFiles}. */
+    @Nullable DirtyFileRecord dirty;
+
     SharedFileState(FileIo data) {
       this.data = data;
     }
+  }
+
+  /** Who uses a handle. */
+  enum HandleOwner {
+    READER,
+    WRITER,
+
+    /** This process itself, so the handle ends with it. */
+    INTERNAL
   }
 
   @FunctionalInterface
@@ -66,11 +89,17 @@ final class OpenFiles {
     final FileIo data;
     final ReadPatternTracker stream;
 
-    /** The file's data version at open. */
-    final long version;
+    /** The file's data version at open. Unknown for an inherited handle, which counts as used. */
+    private final long version;
 
     private final SharedFileState file;
     private final int generation;
+
+    /** Null for an internal handle. */
+    private final @Nullable FileHandleRecord saved;
+
+    /** Whether an earlier worker dropped dirty data of the file, or died with some. */
+    private final boolean inheritsLoss;
 
     private final AtomicBoolean used = new AtomicBoolean();
     private final AtomicBoolean read = new AtomicBoolean();
@@ -93,13 +122,36 @@ final class OpenFiles {
     /** The last close(2) has failed, so its caller knows that the data is not durable. */
     private volatile boolean closeFailed;
 
-    private FileHandle(SharedFileState file, ReadPatternTracker stream, Attributes opened) {
+    private FileHandle(
+        SharedFileState file,
+        ReadPatternTracker stream,
+        Attributes opened,
+        @Nullable FileHandleRecord saved) {
       this.file = file;
       this.data = file.data;
       this.stream = stream;
       this.version = opened.dataVersion();
       this.generation = opened.generation();
       this.failuresAtOpen = data.failures();
+      this.saved = saved;
+      this.inheritsLoss = false;
+    }
+
+    /** Creates a handle that an earlier worker has opened. */
+    private FileHandle(SharedFileState file, ReadPatternTracker stream, FileHandleRecord saved) {
+      this.file = file;
+      this.data = file.data;
+      this.stream = stream;
+      this.version = 0;
+      this.generation = saved.generation();
+      this.failuresAtOpen = 0;
+      this.saved = saved;
+      this.inheritsLoss = saved.hasLostData();
+      used.set(true);
+      if (saved.hasWritten()) {
+        writesSince.set(0); // other mounts may already see a part of its writes
+        written.set(true);
+      }
     }
 
     /** Returns true exactly once, for the first read. */
@@ -112,7 +164,7 @@ final class OpenFiles {
      * share a handle, and a child's close must not consume it.
      */
     void throwIfDataDropped() throws ErrorCodeException {
-      if (data.failures() > failuresAtOpen) {
+      if (inheritsLoss || data.failures() > failuresAtOpen) {
         throw FileIo.dataDropped(data.inode());
       }
     }
@@ -124,6 +176,9 @@ final class OpenFiles {
 
     void write(long offset, ByteBuffer src) throws IOException {
       if (writesSince.get() < 0) {
+        if (saved != null) {
+          saved.markWritten();
+        }
         writesSince.compareAndSet(-1, data.writeSequence());
         file.writers.add(this);
       }
@@ -149,6 +204,9 @@ final class OpenFiles {
 
     /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
     void flushOnClose() throws IOException {
+      if (inheritsLoss && saved != null && !saved.isWritable()) {
+        return; // a restart causes no error for a reader
+      }
       boolean wrote = written.getAndSet(false);
       try {
         flush(wrote ? () -> data.flushOnClose(writesSince.get()) : data::flush);
@@ -176,6 +234,70 @@ final class OpenFiles {
     this.namespace = namespace;
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
+    this.state = namespace.state();
+    this.handles = new HandleTable<>(state);
+    FileHandleRecord.inherit(state).forEach(this::inherit);
+  }
+
+  /** Restores a handle without a request. The session already counts it as an open of its file. */
+  private void inherit(FileHandleRecord saved) {
+    SharedFileState shared = acquire(saved.inode(), saved.generation(), saved.isWritable());
+    shared.data.inherited(saved.generation());
+    FileHandle handle = new FileHandle(shared, shared.data.stream(readAheadBytesMax), saved);
+    if (saved.hasWritten()) {
+      shared.writers.add(handle);
+    }
+    if (saved.hasWritten() || saved.hasLostData()) {
+      writtenBeforeRestart.add(saved.inode());
+    }
+    handles.inherit(saved.handle(), handle);
+  }
+
+  private synchronized SharedFileState acquire(InodeId inode, int generation, boolean writable) {
+    SharedFileState shared = files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id)));
+    shared.handles++;
+    shared.generation = Math.max(shared.generation, generation);
+    if (writable && shared.dirty == null) {
+      DirtyFileRecord dirty = new DirtyFileRecord(state, inode, () -> saveLoss(shared));
+      shared.dirty = dirty;
+      shared.data.setDurabilityListener(dirty);
+    }
+    return shared;
+  }
+
+  /** Makes the error of a file's open handles survive this worker. */
+  private void saveLoss(SharedFileState file) {
+    for (FileHandle handle : handles.values()) {
+      if (handle.file == file && handle.saved != null) {
+        handle.saved.markLostData();
+      }
+    }
+  }
+
+  Set<InodeId> writtenBeforeRestart() {
+    return writtenBeforeRestart;
+  }
+
+  /** Whether a crash would now lose data of a file that a program has open. */
+  synchronized boolean hasUndurable() {
+    return files.values().stream().anyMatch(file -> file.dirty != null && file.dirty.isDirty());
+  }
+
+  /** Returns the files that programs have open and that have not been opened for writing. */
+  synchronized Set<InodeId> openForReadingOnly() {
+    return handles.values().stream()
+        .filter(handle -> handle.saved != null && handle.file.dirty == null)
+        .map(handle -> handle.data.inode())
+        .collect(Collectors.toSet());
+  }
+
+  /** Returns the inode of each handle. */
+  List<InodeId> inodes() {
+    return handles.values().stream().map(handle -> handle.data.inode()).toList();
+  }
+
+  boolean contains(long handle) {
+    return handles.contains(handle);
   }
 
   void setListener(OpenListener newListener) {
@@ -183,23 +305,23 @@ final class OpenFiles {
   }
 
   /** Creates a handle for a file that is already registered as open at the metaserver. */
-  long add(NamespaceClient.OpenedInode opened) {
-    SharedFileState shared;
-    synchronized (this) {
-      shared =
-          files.computeIfAbsent(
-              opened.attributes().id(), inode -> new SharedFileState(data.open(inode)));
-      shared.handles++;
-      shared.generation = Math.max(shared.generation, opened.attributes().generation());
-    }
+  long add(NamespaceClient.OpenedInode opened, HandleOwner owner) {
+    Attributes attributes = opened.attributes();
+    boolean writable = owner == HandleOwner.WRITER;
+    SharedFileState shared = acquire(attributes.id(), attributes.generation(), writable);
     FileIo file = shared.data;
     file.opened(opened);
     OpenListener currentListener = listener;
     if (currentListener != null) {
       currentListener.opened(file.inode());
     }
-    FileHandle handle = new FileHandle(shared, file.stream(readAheadBytesMax), opened.attributes());
-    return handles.add(handle);
+    long handle = owner == HandleOwner.INTERNAL ? handles.nextInternal() : handles.nextForReply();
+    FileHandleRecord saved =
+        owner == HandleOwner.INTERNAL
+            ? null
+            : FileHandleRecord.add(state, file.inode(), handle, attributes.generation(), writable);
+    handles.put(handle, new FileHandle(shared, file.stream(readAheadBytesMax), attributes, saved));
+    return handle;
   }
 
   /**
@@ -313,6 +435,9 @@ final class OpenFiles {
    */
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
+    if (released.saved != null) {
+      released.saved.remove();
+    }
     InodeId inode = released.data.inode();
     try {
       if (!released.closeFailed && released.data.isDirty()) {
@@ -325,6 +450,9 @@ final class OpenFiles {
         SharedFileState shared = files.get(inode);
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
+          if (shared.dirty != null) {
+            shared.dirty.close();
+          }
           data.close(shared.data);
           last = true;
         }

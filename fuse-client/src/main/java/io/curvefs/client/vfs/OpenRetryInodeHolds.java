@@ -6,6 +6,8 @@ import com.github.benmanes.caffeine.cache.RemovalCause;
 import com.github.benmanes.caffeine.cache.Scheduler;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
@@ -35,13 +37,20 @@ final class OpenRetryInodeHolds {
   private static final class Held {
     final Attributes found;
 
-    Held(Attributes found) {
+    /** Null unless the file is held open. */
+    final @Nullable StateRecord open;
+
+    Held(Attributes found, @Nullable StateRecord open) {
       this.found = found;
+      this.open = open;
     }
   }
 
   OpenRetryInodeHolds(NamespaceClient namespace) {
     this.namespace = namespace;
+    for (StateRecord open : namespace.state().inherited(RecordKind.HELD_FILE)) {
+      namespace.state().afterResends(() -> close(open));
+    }
   }
 
   /**
@@ -51,10 +60,12 @@ final class OpenRetryInodeHolds {
     if (found.isDirectory() || held(found.id()) != null) {
       return;
     }
+    StateRecord open = null;
     if (found.isRegular()) {
       namespace.openCached(found.id());
+      open = namespace.state().add(RecordKind.HELD_FILE, found.id().value());
     }
-    held.put(found.id(), new Held(found));
+    held.put(found.id(), new Held(found, open));
   }
 
   @Nullable Attributes held(InodeId inode) {
@@ -63,8 +74,14 @@ final class OpenRetryInodeHolds {
   }
 
   private void release(@Nullable Held last) {
-    if (last != null && last.found.isRegular()) {
-      namespace.close(last.found.id());
+    if (last != null && last.open != null) {
+      close(last.open);
     }
+  }
+
+  private void close(StateRecord open) {
+    InodeId inode = new InodeId(open.get(0));
+    open.remove();
+    namespace.close(inode);
   }
 }

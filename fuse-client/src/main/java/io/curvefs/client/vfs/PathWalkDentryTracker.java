@@ -2,7 +2,12 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -12,6 +17,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -19,7 +25,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Tracks the directory entries that the kernel may have used for a path walk that is still in
  * progress. The kernel opens a file by inode number, so only this record shows which names it
- * resolved. Thread-safe; {@link #leadingTo} takes no lock.
+ * resolved. The entries survive the worker, because opens wait in the kernel during a restart.
+ * Thread-safe; {@link #leadingTo} takes no lock.
  */
 final class PathWalkDentryTracker {
   /** How long after a path walk its open request may still arrive. */
@@ -28,6 +35,16 @@ final class PathWalkDentryTracker {
   /** The {@link Dentry#childVersion} of an entry that the kernel does not cache. */
   private static final long UNCACHED = -1;
 
+  /**
+   * How many entries survive the worker if they expire within seconds: 8 MiB of shared memory. A
+   * scan would otherwise allocate several times as much, for good.
+   */
+  private static final int SHORT_LIVED_SAVED_MAX = 1 << 16;
+
+  private static final Duration SHORT_TIMEOUT_MAX = Duration.ofSeconds(10);
+
+  private final MountState state;
+  private final int savedMax;
   private final long timeoutNanos;
   private final int sizeMax;
   private final LongSupplier nanoTime;
@@ -40,6 +57,13 @@ final class PathWalkDentryTracker {
 
   @GuardedBy("this")
   private final Deque<Dentry> byAge = new ArrayDeque<>();
+
+  /** The newest part of {@link #byAge}. Older entries have no record any more. */
+  @GuardedBy("this")
+  private final Deque<Dentry> savedByAge = new ArrayDeque<>();
+
+  @GuardedBy("this")
+  private long lastSerial;
 
   /**
    * A name in a directory. Implements equals and hashCode explicitly, because a record's generated
@@ -67,6 +91,8 @@ final class PathWalkDentryTracker {
     /** A version of the child at which it had this name; 0 if none is known. */
     final long childVersion;
 
+    private final StateRecord record;
+
     /** When the kernel stops using the entry, on the monotonic clock. */
     private volatile long expires;
 
@@ -75,11 +101,12 @@ final class PathWalkDentryTracker {
     /** Threads that got ESTALE for this entry after the kernel had dropped it. */
     private volatile Set<Integer> retrying = Set.of();
 
-    private Dentry(DentryKey name, InodeId child, long childVersion, long expires) {
-      this.name = name;
-      this.child = child;
-      this.childVersion = childVersion;
-      this.expires = expires;
+    private Dentry(SavedDentry saved, StateRecord record, long now) {
+      this.name = saved.name;
+      this.child = saved.child;
+      this.childVersion = saved.childVersion;
+      this.record = record;
+      this.expires = now + saved.cachedNanos;
     }
 
     boolean isRetriedBy(int thread) {
@@ -93,16 +120,61 @@ final class PathWalkDentryTracker {
     }
   }
 
+  /** The content of a {@link RecordKind#KERNEL_DENTRY} record. */
+  private record SavedDentry(
+      long serial, DentryKey name, InodeId child, long childVersion, long cachedNanos) {
+    byte[] encode() {
+      ByteBuffer out =
+          ByteBuffer.allocate(5 * Long.BYTES + name.name.size()).order(ByteOrder.LITTLE_ENDIAN);
+      out.putLong(serial).putLong(name.parent.value()).putLong(child.value());
+      name.name.copyTo(out.putLong(childVersion).putLong(cachedNanos));
+      return out.array();
+    }
+
+    static SavedDentry decode(byte[] record) {
+      ByteBuffer in = ByteBuffer.wrap(record).order(ByteOrder.LITTLE_ENDIAN);
+      long serial = in.getLong();
+      InodeId parent = new InodeId(in.getLong());
+      InodeId child = new InodeId(in.getLong());
+      long childVersion = in.getLong();
+      long cachedNanos = in.getLong();
+      return new SavedDentry(
+          serial, new DentryKey(parent, ByteString.copyFrom(in)), child, childVersion, cachedNanos);
+    }
+  }
+
   /**
    * Creates an empty tracker.
    *
    * @param timeout how long the kernel caches an entry
    * @param sizeMax beyond this many entries the oldest are no longer tracked
    */
-  PathWalkDentryTracker(Duration timeout, int sizeMax, LongSupplier nanoTime) {
+  PathWalkDentryTracker(Duration timeout, int sizeMax, LongSupplier nanoTime, MountState state) {
+    this.state = state;
+    this.savedMax = timeout.compareTo(SHORT_TIMEOUT_MAX) > 0 ? sizeMax : SHORT_LIVED_SAVED_MAX;
     this.timeoutNanos = timeout.toNanos();
     this.sizeMax = sizeMax;
     this.nanoTime = nanoTime;
+  }
+
+  /**
+   * Adopts the entries of earlier workers. Their timeouts start again, because it is unknown how
+   * long the opens that used them have been waiting.
+   *
+   * @param retrying the threads that must not get ESTALE again
+   */
+  synchronized void inherit(Set<Integer> retrying) {
+    long now = nanoTime.getAsLong();
+    Map<Long, Dentry> bySerial = new TreeMap<>();
+    for (StateRecord record : state.inherited(RecordKind.KERNEL_DENTRY)) {
+      SavedDentry saved = SavedDentry.decode(record.bytes());
+      bySerial.put(saved.serial, new Dentry(saved, record, now));
+      lastSerial = Math.max(lastSerial, saved.serial);
+    }
+    for (Dentry dentry : bySerial.values()) {
+      dentry.retrying = retrying;
+      link(dentry, now);
+    }
   }
 
   /** Records an entry before it is sent to the kernel. */
@@ -121,15 +193,24 @@ final class PathWalkDentryTracker {
   private synchronized void add(
       DentryKey name, InodeId child, long childVersion, long cachedNanos) {
     long now = nanoTime.getAsLong();
+    SavedDentry saved = new SavedDentry(++lastSerial, name, child, childVersion, cachedNanos);
+    link(new Dentry(saved, state.addBytes(RecordKind.KERNEL_DENTRY, saved.encode()), now), now);
+  }
+
+  @GuardedBy("this")
+  private void link(Dentry dentry, long now) {
     while (!byAge.isEmpty() && (byAge.size() >= sizeMax || nanosLeft(byAge.getFirst(), now) <= 0)) {
       unlink(byAge.removeFirst());
     }
-    Dentry dentry = new Dentry(name, child, childVersion, now + cachedNanos);
-    dentry.next = byChild.get(child);
-    byChild.put(child, dentry);
+    while (savedByAge.size() > Math.min(byAge.size(), savedMax)) {
+      savedByAge.removeFirst().record.remove();
+    }
+    dentry.next = byChild.get(dentry.child);
+    byChild.put(dentry.child, dentry);
     byAge.add(dentry);
-    Dentry previous = byName.put(name, dentry);
-    if (previous != null && previous.child.equals(child)) {
+    savedByAge.add(dentry);
+    Dentry previous = byName.put(dentry.name, dentry);
+    if (previous != null && previous.child.equals(dentry.child)) {
       unlink(previous);
     } else if (previous != null) {
       dropped(previous);
@@ -152,6 +233,7 @@ final class PathWalkDentryTracker {
 
   @GuardedBy("this")
   private void unlink(Dentry dentry) {
+    dentry.record.remove();
     byName.remove(dentry.name, dentry);
     Dentry before = byChild.get(dentry.child);
     Dentry after = dentry.next;
@@ -177,6 +259,11 @@ final class PathWalkDentryTracker {
     if (isCached(dentry)) {
       dentry.expires = nanoTime.getAsLong();
     }
+  }
+
+  /** The current request fails with ESTALE for this entry, so a successor must not do so again. */
+  void reportedStale(Dentry dentry) {
+    state.currentRequest().afterReply(dentry.record::remove);
   }
 
   /** How long {@link #leadingTo} still returns the entry. */

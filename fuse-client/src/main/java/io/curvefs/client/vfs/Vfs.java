@@ -12,6 +12,11 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -23,6 +28,7 @@ import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -83,6 +89,9 @@ public final class Vfs {
     this.directories =
         new OpenDirectories(namespace, siblings, files, this.kernelCache, options.root());
     this.space = new SparseFileOperations(namespace, files, quotas, this.kernelCache, options);
+    VfsHandover handover = new VfsHandover(state(), data, files, directories, this.kernelCache);
+    handover.inheritKernelCache();
+    state().register(handover);
   }
 
   /**
@@ -120,10 +129,18 @@ public final class Vfs {
   }
 
   /**
-   * Called once, on a thread of its own, when a worker that replaces another has started to serve
-   * requests. The kernel can be notified from then on.
+   * Invalidates the kernel's pages of the files that were being written when the previous worker
+   * ended: their data may be lost, or an invalidation may have been pending. Call it once requests
+   * are served again.
    */
-  public void resumed() {}
+  public void resumed(StalePageListener pages) {
+    files.writtenBeforeRestart().forEach(pages::onStale);
+  }
+
+  /** Returns the state that survives this process. */
+  public MountState state() {
+    return namespace.state();
+  }
 
   public InodeId root() {
     return options.root();
@@ -349,7 +366,8 @@ public final class Vfs {
       namespace.close(inode);
       throw e;
     }
-    long handle = files.add(opened);
+    long handle =
+        files.add(opened, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(opened.attributes());
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
@@ -357,13 +375,36 @@ public final class Vfs {
   /** Creates and opens a file in one request. */
   public OpenResult createOpen(CallerIdentity caller, InodeId parent, ByteString name, int mode)
       throws ErrorCodeException {
+    return createOpen(caller, parent, name, mode, HandleOwner.WRITER);
+  }
+
+  /** Like {@link #createOpen}, for a job in this process: no successor inherits the handle. */
+  public OpenResult createOpenInternal(
+      CallerIdentity caller, InodeId parent, ByteString name, int mode) throws ErrorCodeException {
+    return createOpen(caller, parent, name, mode, HandleOwner.INTERNAL);
+  }
+
+  private OpenResult createOpen(
+      CallerIdentity caller, InodeId parent, ByteString name, int mode, HandleOwner owner)
+      throws ErrorCodeException {
     Attributes attributes =
         namespace.mutator().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
-    long handle = files.add(new NamespaceClient.OpenedInode(attributes, empty, LeaseClock.nanos()));
+    long handle =
+        files.add(new NamespaceClient.OpenedInode(attributes, empty, LeaseClock.nanos()), owner);
     kernelCache.recordAttributes(attributes);
     kernelCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);
+  }
+
+  /** Whether a file handle exists. */
+  public boolean isOpen(long handle) {
+    return files.contains(handle);
+  }
+
+  /** Returns the inode of each file handle. */
+  public List<InodeId> openInodes() {
+    return files.inodes();
   }
 
   public InodeId inodeOf(long handle) throws ErrorCodeException {
@@ -420,7 +461,7 @@ public final class Vfs {
       throw e.errorCode() == ErrorCode.ENOENT ? new ErrorCodeException(ErrorCode.ESTALE) : e;
     }
     kernelCache.recordAttributes(opened.attributes());
-    return files.add(opened);
+    return files.add(opened, HandleOwner.INTERNAL);
   }
 
   /**
@@ -481,12 +522,23 @@ public final class Vfs {
 
   /**
    * Returns the offset for an append. Another mount may have extended or truncated the file without
-   * the kernel's knowledge.
+   * the kernel's knowledge. A resent append gets the same offset again.
    *
    * @param offset the end of the file according to the kernel
    */
   public long appendOffset(long handle, long offset) throws ErrorCodeException {
     FileIo file = files.get(handle).data;
+    RequestScope request = state().currentRequest();
+    List<StateRecord> chosen = request.inherited(RecordKind.APPEND_OFFSET);
+    if (!chosen.isEmpty()) {
+      return chosen.get(0).get(0);
+    }
+    long end = endOf(file, offset);
+    request.note(RecordKind.APPEND_OFFSET, end);
+    return end;
+  }
+
+  private long endOf(FileIo file, long offset) throws ErrorCodeException {
     InodeId inode = file.inode();
     long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
     return end >= offset

@@ -180,7 +180,9 @@ public final class WarmupControlHandler {
     AddResponse answer;
     try {
       if (request == null) {
-        throw new IOException("nothing was asked for");
+        throw new IOException(
+            "the mount has not received the request, or was restarted meanwhile: check with"
+                + " 'curvefs warmup list', and run the command again");
       }
       answer = new AddResponse(jobs.add(request, token, null), "");
     } catch (IOException e) {

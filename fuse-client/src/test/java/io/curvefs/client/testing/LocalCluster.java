@@ -2,6 +2,7 @@ package io.curvefs.client.testing;
 
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
@@ -370,6 +371,12 @@ public final class LocalCluster implements AutoCloseable {
 
   public MetaClient connect(String fileSystem, MetaOptions options, MeterRegistry registry)
       throws ErrorCodeException {
+    return connect(fileSystem, options, registry, MountState.inMemory());
+  }
+
+  public MetaClient connect(
+      String fileSystem, MetaOptions options, MeterRegistry registry, MountState state)
+      throws ErrorCodeException {
     return MetaClient.connect(
         relay == null ? addresses() : List.of(relay),
         fileSystem,
@@ -377,7 +384,8 @@ public final class LocalCluster implements AutoCloseable {
         options,
         LONG,
         WallClock.SYSTEM,
-        registry);
+        registry,
+        state);
   }
 
   @Override

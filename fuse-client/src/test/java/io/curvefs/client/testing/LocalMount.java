@@ -17,6 +17,7 @@ import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
@@ -80,7 +81,8 @@ public final class LocalMount implements AutoCloseable {
         PASSING_BYTES,
         faults,
         null,
-        JOURNAL_DEADLINE);
+        JOURNAL_DEADLINE,
+        MountState.inMemory());
   }
 
   /**
@@ -105,7 +107,8 @@ public final class LocalMount implements AutoCloseable {
         passingBytes,
         faults,
         null,
-        JOURNAL_DEADLINE);
+        JOURNAL_DEADLINE,
+        MountState.inMemory());
   }
 
   /**
@@ -130,7 +133,33 @@ public final class LocalMount implements AutoCloseable {
         PASSING_BYTES,
         faults,
         segments,
-        deadline);
+        deadline,
+        MountState.inMemory());
+  }
+
+  /**
+   * Starts a worker that continues from a state.
+   *
+   * @param segments of the write-back journal, or null for none
+   */
+  public LocalMount(
+      LocalCluster cluster,
+      String fileSystem,
+      UnaryOperator<ObjectStore> faults,
+      JournalSegmentStore segments,
+      MountState state)
+      throws IOException {
+    this(
+        cluster,
+        fileSystem,
+        MetaOptions.DEFAULTS,
+        64 << 20,
+        MEMORY_CACHE_BYTES,
+        PASSING_BYTES,
+        faults,
+        segments,
+        JOURNAL_DEADLINE,
+        state);
   }
 
   private LocalMount(
@@ -142,9 +171,10 @@ public final class LocalMount implements AutoCloseable {
       long passingBytes,
       UnaryOperator<ObjectStore> faults,
       JournalSegmentStore segments,
-      Duration deadline)
+      Duration deadline,
+      MountState state)
       throws IOException {
-    meta = cluster.connect(fileSystem, options, registry);
+    meta = cluster.connect(fileSystem, options, registry, state);
     namespace = new NamespaceClient(meta, options);
     objects =
         faults.apply(

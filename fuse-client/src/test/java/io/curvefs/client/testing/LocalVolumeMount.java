@@ -9,6 +9,7 @@ import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
@@ -38,7 +39,14 @@ public final class LocalVolumeMount implements AutoCloseable {
   public LocalVolumeMount(
       LocalCluster cluster, String fileSystem, UnaryOperator<BlockDevice> faults)
       throws IOException {
-    meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry);
+    this(cluster, fileSystem, faults, MountState.inMemory());
+  }
+
+  /** Starts a worker that continues from a state. */
+  public LocalVolumeMount(
+      LocalCluster cluster, String fileSystem, UnaryOperator<BlockDevice> faults, MountState state)
+      throws IOException {
+    meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry, state);
     namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
     pool = new PagePool(64 << 20);
     Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);

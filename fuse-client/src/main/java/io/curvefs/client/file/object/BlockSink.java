@@ -41,6 +41,9 @@ public interface BlockSink {
    */
   void awaitCommitted() throws IOException;
 
+  /** Waits until it is known which of the blocks that an earlier process left are committed. */
+  default void awaitRecovered() throws ErrorCodeException {}
+
   /** Delays a writer for a limited time while uploads are lagging. */
   default void throttle() {}
 

@@ -4,6 +4,7 @@ import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ReadPatternTracker;
@@ -78,6 +79,16 @@ public final class ObjectBackedFileIo implements FileIo {
     }
     chunks.setBorn(Math.max(chunks.born(), born));
     chunks.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
+  }
+
+  @Override
+  public void inherited(int generation) {
+    chunks.setBorn(Math.max(chunks.born(), generation));
+  }
+
+  @Override
+  public void setDurabilityListener(DurabilityListener listener) {
+    written.setDurabilityListener(listener);
   }
 
   @Override

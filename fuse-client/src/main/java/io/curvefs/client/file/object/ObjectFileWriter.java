@@ -49,6 +49,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
    */
   void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    sink.awaitRecovered();
     long at = offset;
     while (src.hasRemaining()) {
       int within = (int) (at % DirtyBlock.BYTES);
@@ -75,6 +76,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       throws ErrorCodeException {
     synchronized (state) {
       state.requireNoFailureSince(failuresSeen);
+      state.onWrite();
       if (!state.hasUndurable()) {
         state.firstWriteNanos = System.nanoTime(); // durable data does not count toward the age
       }
@@ -223,8 +225,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   private void flushOld() {
     try {
-      send();
-      sink.awaitDurable();
+      makeDurable();
     } catch (IOException e) {
       log.error("inode {}: {}", inode, e.getMessage());
     } finally {
@@ -241,11 +242,17 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       written = state.writtenSinceFlush;
       state.writtenSinceFlush = false;
     }
-    send();
-    sink.awaitDurable();
+    makeDurable();
     if (written) {
       sink.throttle();
     }
+  }
+
+  private void makeDurable() throws IOException {
+    long writes = state.writes();
+    send();
+    sink.awaitDurable();
+    state.onFlushed(writes);
   }
 
   /** Returns once all earlier writes are in the object store and committed. */

@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -84,6 +85,13 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private long failures;
 
+  /** The number of accepted writes. */
+  @GuardedBy("this")
+  private long writes;
+
+  @GuardedBy("this")
+  private DurabilityListener durability = DurabilityListener.NONE;
+
   /** Incremented whenever the pending blocks change in a way that readers can see. */
   @GuardedBy("this")
   public long generation;
@@ -111,10 +119,37 @@ public final class UncommittedFileWrites {
     this.chunks = chunks;
   }
 
+  synchronized void setDurabilityListener(DurabilityListener listener) {
+    durability = listener;
+  }
+
+  /** Records that a write is being accepted. */
+  @GuardedBy("this")
+  void onWrite() {
+    writes++;
+    durability.onWritten();
+  }
+
+  synchronized long writes() {
+    return writes;
+  }
+
+  /**
+   * Records a successful flush.
+   *
+   * @param writesBefore {@link #writes} when it started
+   */
+  synchronized void onFlushed(long writesBefore) {
+    if (writes == writesBefore) {
+      durability.onDurable();
+    }
+  }
+
   /** Drops all data that is not durable. Handles that are open now fail from then on. */
   @GuardedBy("this")
   public void dropUndurable() {
     failures++;
+    durability.onDropped();
     pending.awaitingRetry().forEach(block -> store.buffer().release(endUpload(block).pages()));
     pending.dropWriteThrough();
     retry.reset();
@@ -180,6 +215,9 @@ public final class UncommittedFileWrites {
   public void onBlocksRemoved() {
     if (pending.isEmpty() && active.isEmpty()) {
       writtenEnd = 0;
+      if (attributes.isEmpty()) {
+        durability.onDurable();
+      }
     } else {
       firstWriteNanos = System.nanoTime();
     }

@@ -5,6 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BlockReservationClient;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -16,9 +17,12 @@ import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Volume;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeNumber;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -43,6 +47,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   private final MetaClient meta;
   private final BlockReservationClient space;
   private final VolumeDevices devices;
+  private final InheritedReservations inherited;
 
   /**
    * Creates the client.
@@ -54,6 +59,11 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     this.meta = namespace.meta();
     this.space = meta.space();
     this.devices = devices;
+    this.inherited =
+        new InheritedReservations(
+            namespace.state(),
+            Duration.ofSeconds(meta.fileSystem().getVolumeStorage().getQuarantineSeconds()),
+            LeaseClock::nanos);
   }
 
   @Override
@@ -155,8 +165,19 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     if (reached.isEmpty()) { // an empty list would mean any volume
       throw new ErrorCodeException(ErrorCode.BAD_VOLUME, "no volume is reachable from this host");
     }
-    BlockReservationClient.ReserveResult reserved =
-        space.reserve(reserve.clearVolumes().addAllVolumes(reached));
+    int group = groupOf(new InodeId(reserve.getInode()));
+    BlockGrant grant = null;
+    inherited.beginRequest(group);
+    try {
+      grant = send(reserve.clearVolumes().addAllVolumes(reached));
+      return grant;
+    } finally {
+      inherited.endRequest(group, grant);
+    }
+  }
+
+  private BlockGrant send(Reserve.Builder reserve) throws ErrorCodeException {
+    BlockReservationClient.ReserveResult reserved = space.reserve(reserve);
     CrashPoint.BLOCKS_RESERVED.reached();
     List<BlockRange> ranges =
         reserved.ranges().stream()
@@ -181,6 +202,26 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
                         .build())
             .toList());
     CrashPoint.BLOCKS_RETURNED.reached();
+  }
+
+  /** Returns the blocks of earlier workers to which no write can be in flight any more. */
+  void releaseInheritedBlocks() {
+    if (hasSession()) {
+      inherited.releaseDue(
+          (group, session, numberMax) -> releaseBlocks(group, session, numberMax, allBlocks()));
+    }
+  }
+
+  /** The metaserver skips the blocks that the session has not reserved. */
+  private List<BlockRange> allBlocks() {
+    List<BlockRange> all = new ArrayList<>();
+    for (Volume volume : meta.fileSystem().getVolumeStorage().getVolumesList()) {
+      for (long block = 0; block < volume.getBlocks(); block += Integer.MAX_VALUE) {
+        int count = (int) Math.min(Integer.MAX_VALUE, volume.getBlocks() - block);
+        all.add(BlockRange.of(new VolumeNumber(volume.getNumber()), block, count));
+      }
+    }
+    return all;
   }
 
   @Override

@@ -4,6 +4,7 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
+import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
@@ -57,6 +58,11 @@ final class VolumeFile implements FileIo {
   @Override
   public void opened(NamespaceClient.OpenedInode opened) {
     committed.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
+  }
+
+  @Override
+  public void setDurabilityListener(DurabilityListener listener) {
+    writer.setDurabilityListener(listener);
   }
 
   @Override

@@ -42,7 +42,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    */
   private static final Duration RECLAIM_WAIT_MARGIN = Duration.ofSeconds(30);
 
-  private final VolumeMetadataClient meta;
+  private final RpcVolumeMetadataClient meta;
   private final VolumeIoContext store;
   private final VolumeDevices devices;
   private final Duration quarantine;
@@ -218,6 +218,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
                 pool.releaseSpare(false);
               });
       meta.resolveInDoubtRequests();
+      meta.releaseInheritedBlocks();
     } catch (RuntimeException e) {
       log.error("volume maintenance failed", e);
     }

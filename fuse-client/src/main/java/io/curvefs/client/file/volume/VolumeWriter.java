@@ -5,6 +5,7 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
@@ -133,6 +134,9 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
   @GuardedBy("this")
   private long failures;
 
+  @GuardedBy("this")
+  private DurabilityListener durability = DurabilityListener.NONE;
+
   VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
     this.reader = reader;
     this.retry = new DirtyDataRetryPolicy(store.nanoTime());
@@ -211,6 +215,10 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
     return length % BLOCK != 0 && buffered.touches(length / BLOCK);
   }
 
+  synchronized void setDurabilityListener(DurabilityListener listener) {
+    durability = listener;
+  }
+
   synchronized boolean hasEarmarkedBlocks() {
     return earmarked > 0;
   }
@@ -225,6 +233,7 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
     if (writtenEnd == 0) {
       firstWriteNanos = store.nanoTime().getAsLong();
     }
+    durability.onWritten();
     buffered.put(at, src, length, spare);
     stamp++;
     earmarked += blocks;
@@ -514,6 +523,7 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
   @GuardedBy("this")
   private void drop() {
     failures++;
+    durability.onDropped();
     writtenEnd = 0;
     sentEnd = 0;
     attributes.clear();
@@ -569,7 +579,10 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
         sentEnd = 0;
         firstWriteNanos = store.nanoTime().getAsLong();
         commitDue = false;
-        writtenEnd = buffered.isEmpty() ? 0 : writtenEnd;
+        if (buffered.isEmpty()) {
+          writtenEnd = 0;
+          durability.onDurable();
+        }
         store.listener().changedLocally(inode, after.dataVersion());
         if (done.wasRestored()) {
           store.listener().localWritesLost(inode); // the kernel's pages may predate the rewrite

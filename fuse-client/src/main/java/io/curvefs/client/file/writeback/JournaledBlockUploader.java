@@ -527,13 +527,18 @@ final class JournaledBlockUploader
   @Override
   public UncommittedFileWrites.@Nullable UncommittedChanges uncommitted()
       throws ErrorCodeException {
+    awaitRecovered();
+    return bucket.uncommitted();
+  }
+
+  @Override
+  public void awaitRecovered() throws ErrorCodeException {
     long stuckAt = state.stallDeadline();
     synchronized (state) {
       while (recovering) {
         state.awaitChange(stuckAt);
       }
     }
-    return bucket.uncommitted();
   }
 
   @Override

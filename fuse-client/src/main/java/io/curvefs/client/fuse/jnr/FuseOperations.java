@@ -5,6 +5,9 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.Vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
@@ -111,6 +114,28 @@ final class FuseOperations {
     } catch (IOException | RuntimeException e) {
       log.error("{}: cannot release the file of an interrupted open", operation, e);
     }
+  }
+
+  /** Releases a handle if it exists. */
+  @FunctionalInterface
+  private interface HandleReleaser {
+    void release(long handle) throws IOException;
+  }
+
+  /**
+   * Releases the handles that earlier workers made for a resent open and did not deliver. That
+   * happens after the reply, so that the file stays open throughout.
+   */
+  private void releaseUndelivered(FuseOperation operation, HandleReleaser releaser) {
+    RequestScope request = vfs.state().currentRequest();
+    for (StateRecord note : request.inherited(RecordKind.NEW_HANDLE)) {
+      long handle = note.get(0);
+      request.afterReply(() -> abortOpen(operation, () -> releaser.release(handle)));
+    }
+  }
+
+  private boolean isResent() {
+    return vfs.state().currentRequest().isResent();
   }
 
   void install(FuseCallbackTable callbacks) {
@@ -305,6 +330,13 @@ final class FuseOperations {
 
   private void create(long request, long parent, long nameAddress, long mode, long fileInfo)
       throws IOException {
+    releaseUndelivered(
+        FuseOperation.CREATE,
+        handle -> {
+          if (vfs.isOpen(handle)) {
+            vfs.release(handle);
+          }
+        });
     Vfs.OpenResult opened;
     try {
       opened =
@@ -348,9 +380,10 @@ final class FuseOperations {
       replies.notImplemented(request); // the kernel sends no further open requests
       return;
     }
+    releaseUndelivered(FuseOperation.OPEN, handle -> closeIfOpen(inode, handle));
     int thread = replies.callerThread(request);
     OpenMode access = access(FuseReplies.flags(fileInfo));
-    if (requests.isRetry(thread) && access == OpenMode.APPEND) {
+    if (vfs.paths().isRetry(thread) && access == OpenMode.APPEND) {
       access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
     }
     Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
@@ -423,7 +456,8 @@ final class FuseOperations {
       if (at != offset) {
         pages.onStale(requests.inode(inode)); // the kernel cached the data at the wrong offset
       } else if (!isDirect(fileInfo)
-          && recentReads.hasOvertaken(opcodeShim.uniqueId(), inode, at, size)) {
+          // It is unknown which reads an earlier worker has served.
+          && (isResent() || recentReads.hasOvertaken(opcodeShim.uniqueId(), inode, at, size))) {
         pages.onStale(requests.inode(inode));
         pages.await();
       }
@@ -457,8 +491,15 @@ final class FuseOperations {
   }
 
   private void release(long request, long inode, long fileInfo) throws IOException {
-    close(inode, FuseReplies.handle(fileInfo));
+    closeIfOpen(inode, FuseReplies.handle(fileInfo));
     replies.done(request);
+  }
+
+  /** An earlier worker may have released the handle without replying. */
+  private void closeIfOpen(long inode, long handle) throws IOException {
+    if (vfs.isOpen(handle)) {
+      close(inode, handle);
+    }
   }
 
   private void close(long inode, long handle) throws IOException {
@@ -471,6 +512,7 @@ final class FuseOperations {
   // ---- directories ----
 
   private void opendir(long request, long inode, long fileInfo) throws IOException {
+    releaseUndelivered(FuseOperation.OPENDIR, this::closeDirectoryIfOpen);
     vfs.paths().validate(requests.inode(inode), replies.callerThread(request));
     long handle = vfs.directories().open(requests.inode(inode));
     if (!replies.opened(request, fileInfo, handle, false)) {
@@ -511,8 +553,14 @@ final class FuseOperations {
   }
 
   private void releasedir(long request, long inode, long fileInfo) throws IOException {
-    vfs.directories().release(FuseReplies.handle(fileInfo));
+    closeDirectoryIfOpen(FuseReplies.handle(fileInfo));
     replies.done(request);
+  }
+
+  private void closeDirectoryIfOpen(long handle) throws IOException {
+    if (vfs.directories().isOpen(handle)) {
+      vfs.directories().release(handle);
+    }
   }
 
   /** Does nothing: directory operations are in the Raft log before they are acknowledged. */

@@ -1,7 +1,5 @@
 package io.curvefs.client.fuse.jnr;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
@@ -20,21 +18,11 @@ final class FuseRequestRunner {
   /** The kernel's number for the root of the mount, whichever directory that is. */
   static final long KERNEL_ROOT = 1;
 
-  private static final int RETRYING_MAX = 10_000;
-
   private final InodeId root;
   private final FuseReplies replies;
   private final FuseMetrics metrics;
 
   private final CloseToOpenNameResolver paths;
-
-  /** Threads that got ESTALE and may be retrying: Linux retries a system call only once. */
-  private final Cache<Integer, Boolean> retrying =
-      Caffeine.newBuilder()
-          .maximumSize(RETRYING_MAX)
-          .expireAfterWrite(CloseToOpenNameResolver.RETRY_PERIOD)
-          .executor(Runnable::run)
-          .build();
 
   FuseRequestRunner(Vfs vfs, FuseReplies replies, FuseMetrics metrics) {
     this.root = vfs.root();
@@ -62,20 +50,13 @@ final class FuseRequestRunner {
       }
       // Linux retries only system calls that take a path.
       if (errno == ErrorCode.ESTALE.code() && operation != FuseOperation.READ) {
-        paths.startRetryPeriod();
-        retrying.put(replies.callerThread(request), true);
+        paths.expectRetry(replies.callerThread(request));
       }
       replies.error(request, errno);
     } finally {
 
       metrics.done(); // a blocking lock request is replied to later, by another thread
     }
-  }
-
-  /** Whether an open may be the retry after an ESTALE. All unknown threads share the id 0. */
-  boolean isRetry(int thread) {
-    return retrying.getIfPresent(thread) != null
-        && (thread == 0 || retrying.asMap().remove(thread) != null);
   }
 
   InodeId inode(long kernelInode) {

@@ -137,7 +137,7 @@ public final class JnrFuseMount {
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
             ? null
-            : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics);
+            : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics, state, vfs.openInodes());
     this.inFlight =
         new InFlightFuseRequests(
             FatalSignalDetector::isKilled, this::interrupt, System::nanoTime, state);
@@ -178,7 +178,7 @@ public final class JnrFuseMount {
   public void start() {
     threads.start();
     if (connection.isInherited()) {
-      AbandonableCallRunner.daemon("fuse-resume", vfs::resumed).start();
+      vfs.resumed(pages);
       AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
     }
   }

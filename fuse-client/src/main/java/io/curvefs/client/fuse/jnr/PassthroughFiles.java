@@ -2,11 +2,16 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.function.Supplier;
@@ -41,6 +46,7 @@ final class PassthroughFiles {
 
   private final int device;
   private final FuseMetrics metrics;
+  private final MountState state;
   private final ThreadLocal<Long> scratch =
       ThreadLocal.withInitial(() -> NativeMemory.allocate(MAP_BYTES));
   private final ConcurrentMap<Long, InodeOpens> inodes = new ConcurrentHashMap<>();
@@ -49,8 +55,13 @@ final class PassthroughFiles {
    * The open count and backing file of an inode.
    *
    * @param backingId the kernel's backing file id, or 0 if this process serves the reads
+   * @param saved the backing id for a successor; null if there is none
    */
-  private record InodeOpens(int count, int backingId) {}
+  private record InodeOpens(int count, int backingId, @Nullable StateRecord saved) {
+    InodeOpens plus(int more) {
+      return new InodeOpens(count + more, backingId, saved);
+    }
+  }
 
   private static boolean isArm() {
     String machine = System.getProperty("os.arch", "");
@@ -61,10 +72,35 @@ final class PassthroughFiles {
    * Creates the tracker for one mount.
    *
    * @param device the mount's /dev/fuse file descriptor
+   * @param inherited the inode of each handle of earlier workers. Backing ids belong to the
+   *     connection, so theirs are still valid
    */
-  PassthroughFiles(int device, FuseMetrics metrics) {
+  PassthroughFiles(int device, FuseMetrics metrics, MountState state, List<InodeId> inherited) {
     this.device = device;
     this.metrics = metrics;
+    this.state = state;
+    for (InodeId inode : inherited) {
+      inodes.merge(inode.value(), new InodeOpens(1, 0, null), (opens, one) -> opens.plus(1));
+    }
+    for (StateRecord saved : state.inherited(RecordKind.BACKING_FILE)) {
+      InodeOpens opens = inodes.get(saved.get(0));
+      if (opens == null) {
+        release(saved);
+      } else {
+        inodes.put(saved.get(0), new InodeOpens(opens.count, (int) saved.get(1), saved));
+      }
+    }
+  }
+
+  private InodeOpens firstOpen(long inode, int backingId) {
+    return new InodeOpens(
+        1, backingId, backingId == 0 ? null : state.add(RecordKind.BACKING_FILE, inode, backingId));
+  }
+
+  private void release(StateRecord saved) {
+    int backingId = (int) saved.get(1);
+    saved.remove(); // first, because the kernel reuses ids
+    unregister(backingId);
   }
 
   /**
@@ -107,11 +143,7 @@ final class PassthroughFiles {
     int first = inodes.containsKey(inode) ? 0 : register(local.get());
     int registered =
         inodes.compute(
-                inode,
-                (id, opens) ->
-                    opens == null
-                        ? new InodeOpens(1, first)
-                        : new InodeOpens(opens.count + 1, opens.backingId))
+                inode, (id, opens) -> opens == null ? firstOpen(inode, first) : opens.plus(1))
             .backingId;
     if (first > 0 && first != registered) {
       unregister(first); // another thread won the race
@@ -127,10 +159,10 @@ final class PassthroughFiles {
         inode,
         (id, opens) -> {
           if (opens.count > 1) {
-            return new InodeOpens(opens.count - 1, opens.backingId);
+            return opens.plus(-1);
           }
-          if (opens.backingId > 0) {
-            unregister(opens.backingId);
+          if (opens.saved != null) {
+            release(opens.saved);
           }
           return null;
         });

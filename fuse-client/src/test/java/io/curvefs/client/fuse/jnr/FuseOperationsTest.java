@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
@@ -42,6 +44,7 @@ class FuseOperationsTest {
   /** What libfuse was told, in order. */
   private final List<String> answers = new ArrayList<>();
 
+  private final List<Integer> errors = new ArrayList<>();
   private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   private FuseCallbackTable callbacks;
   private Answer answerToOpen = () -> GONE;
@@ -69,7 +72,7 @@ class FuseOperationsTest {
   @BeforeEach
   void wire() {
     FuseMetrics metrics = new FuseMetrics(registry);
-    FuseReplies replies = new FuseReplies(libFuse(), 1, 1, 0, metrics, errno -> {});
+    FuseReplies replies = new FuseReplies(libFuse(), 1, 1, 0, metrics, errors::add);
     FuseRequestRunner requests = new FuseRequestRunner(mount.vfs, replies, metrics);
     callbacks = new FuseCallbackTable(requests, null);
     new FuseOperations(
@@ -173,6 +176,40 @@ class FuseOperationsTest {
 
     assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_err");
     assertThat(mount.vfs.openHandles()).isZero();
+  }
+
+  /** Replaces the mount by the successor that a crash at this moment would have. */
+  private void restart() throws IOException {
+    MountState left = mount.vfs.state().afterCrash();
+    mount.crash();
+    mount = new LocalMount(cluster, "fs", store -> store, null, left);
+    wire();
+  }
+
+  @Test
+  void a_resent_open_leaves_one_handle_and_a_resent_release_succeeds() throws IOException {
+    answerToOpen = () -> 0;
+    for (boolean isFile : List.of(true, false)) {
+      long inode = isFile ? file("resent") : root;
+      FuseOperation open = isFile ? FuseOperation.OPEN : FuseOperation.OPENDIR;
+      for (int attempt = 0; attempt < 3; attempt++) {
+        RequestScope request = mount.vfs.state().beginRequest(inode, attempt > 0);
+        open(open, inode);
+        if (attempt < 2) {
+          restart();
+        } else {
+          request.end();
+        }
+      }
+      assertThat(mount.vfs.openHandles()).isOne();
+
+      FuseOperation release = isFile ? FuseOperation.RELEASE : FuseOperation.RELEASEDIR;
+      open(release, inode);
+      restart();
+      open(release, inode);
+      assertThat(mount.vfs.openHandles()).isZero();
+    }
+    assertThat(errors).isEmpty();
   }
 
   @Test

@@ -1,0 +1,88 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.id.InodeId;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The part of a file handle that survives the worker: a {@link RecordKind#FILE_HANDLE} record. */
+record FileHandleRecord(StateRecord record) {
+  private static final Logger log = LoggerFactory.getLogger(FileHandleRecord.class);
+
+  private static final int INODE = 0;
+  private static final int HANDLE = 1;
+  private static final int GENERATION = 2;
+  private static final int WRITABLE = 3;
+  private static final int HAS_WRITTEN = 4;
+  private static final int HAS_LOST_DATA = 5;
+
+  static FileHandleRecord add(
+      MountState state, InodeId inode, long handle, int generation, boolean writable) {
+    return new FileHandleRecord(
+        state.add(RecordKind.FILE_HANDLE, inode.value(), handle, generation, writable ? 1 : 0));
+  }
+
+  /**
+   * Returns the handles of earlier workers. Those of files whose dirty data died with a worker are
+   * marked as having lost data.
+   */
+  static List<FileHandleRecord> inherit(MountState state) {
+    List<StateRecord> dirty = state.inherited(RecordKind.DIRTY_FILE);
+    Set<InodeId> lost = new HashSet<>();
+    dirty.forEach(file -> lost.add(new InodeId(file.get(0))));
+    List<FileHandleRecord> handles =
+        state.inherited(RecordKind.FILE_HANDLE).stream().map(FileHandleRecord::new).toList();
+    handles.stream()
+        .filter(handle -> lost.contains(handle.inode()))
+        .forEach(FileHandleRecord::markLostData);
+    for (InodeId inode : lost) {
+      log.error(
+          "inode {}: data that was written but not flushed is lost with the previous worker; write,"
+              + " fsync and close fail on the descriptors that were open",
+          inode);
+    }
+    dirty.forEach(StateRecord::remove); // last, because this worker may be killed too
+    return handles;
+  }
+
+  InodeId inode() {
+    return new InodeId(record.get(INODE));
+  }
+
+  long handle() {
+    return record.get(HANDLE);
+  }
+
+  int generation() {
+    return (int) record.get(GENERATION);
+  }
+
+  boolean isWritable() {
+    return record.get(WRITABLE) != 0;
+  }
+
+  boolean hasWritten() {
+    return record.get(HAS_WRITTEN) != 0;
+  }
+
+  void markWritten() {
+    record.set(HAS_WRITTEN, 1);
+  }
+
+  boolean hasLostData() {
+    return record.get(HAS_LOST_DATA) != 0;
+  }
+
+  void markLostData() {
+    record.set(HAS_LOST_DATA, 1);
+  }
+
+  void remove() {
+    record.remove();
+  }
+}

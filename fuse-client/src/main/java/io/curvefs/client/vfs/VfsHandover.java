@@ -1,0 +1,87 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.state.HandoverParticipant;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Saves for an upgrade what a crash would lose: dirty data, all offsets of open directories, and
+ * which versions of the files that are open for reading the kernel has cached.
+ */
+final class VfsHandover implements HandoverParticipant {
+  private final MountState state;
+  private final FileIoProvider data;
+  private final OpenFiles files;
+  private final OpenDirectories directories;
+  private final KernelCacheTracker kernelCache;
+  private final List<StateRecord> cachedVersions = new ArrayList<>();
+
+  /** The errors of the last flush. */
+  private List<String> failures = List.of();
+
+  VfsHandover(
+      MountState state,
+      FileIoProvider data,
+      OpenFiles files,
+      OpenDirectories directories,
+      KernelCacheTracker kernelCache) {
+    this.state = state;
+    this.data = data;
+    this.files = files;
+    this.directories = directories;
+    this.kernelCache = kernelCache;
+  }
+
+  /** Tells the tracker what is known of the kernel's caches when this worker starts. */
+  void inheritKernelCache() {
+    if (state.origin() != MountState.Origin.MOUNT) {
+      kernelCache.assumeUntrackedPages();
+    }
+    for (StateRecord file : state.inherited(RecordKind.CACHED_VERSIONS)) {
+      if (state.origin() == MountState.Origin.UPGRADE) { // otherwise requests were served since
+        kernelCache.restore(
+            new InodeId(file.get(0)),
+            new KernelCacheTracker.CachedVersions(file.get(1), file.get(2)));
+      }
+      file.remove();
+    }
+  }
+
+  @Override
+  public void flushAhead() {
+    failures = data.flushAll();
+  }
+
+  @Override
+  public void prepare() throws IOException {
+    // After a failure, another attempt would only keep all programs waiting for its timeout.
+    if (failures.isEmpty() && files.hasUndurable()) {
+      failures = data.flushAll();
+    }
+    if (!failures.isEmpty()) {
+      throw new IOException("cannot flush dirty data: " + failures.get(0));
+    }
+    if (files.hasUndurable()) {
+      throw new IOException("files are still being written: try again");
+    }
+    directories.saveAllOffsets();
+    for (InodeId inode : files.openForReadingOnly()) {
+      KernelCacheTracker.CachedVersions cached = kernelCache.versionsOf(inode);
+      cachedVersions.add(
+          state.add(RecordKind.CACHED_VERSIONS, inode.value(), cached.length(), cached.pages()));
+    }
+  }
+
+  @Override
+  public void resume() {
+    failures = List.of();
+    cachedVersions.forEach(StateRecord::remove);
+    cachedVersions.clear();
+  }
+}

@@ -1,0 +1,100 @@
+package io.curvefs.client.file.volume;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class InheritedReservationsTest {
+  private static final Duration QUARANTINE = Duration.ofNanos(60);
+  private static final int GROUP = 3;
+  private static final SessionId SESSION = new SessionId(9);
+
+  private long now;
+  private MountState state = MountState.inMemory();
+  private InheritedReservations worker = new InheritedReservations(state, QUARANTINE, () -> now);
+
+  private void crash() {
+    state = state.afterCrash();
+    worker = new InheritedReservations(state, QUARANTINE, () -> now);
+  }
+
+  private void receive(long number) {
+    worker.endRequest(
+        GROUP, new VolumeMetadataClient.BlockGrant(SESSION, number, List.of(), false));
+  }
+
+  private void reserve(long number) {
+    worker.beginRequest(GROUP);
+    receive(number);
+  }
+
+  /** Returns the grant numbers up to which blocks are returned at this time. */
+  private List<Long> returnedAt(long nanos) {
+    now = nanos;
+    List<Long> numbers = new ArrayList<>();
+    worker.releaseDue(
+        (group, session, numberMax) -> {
+          assertThat(group).isEqualTo(GROUP);
+          assertThat(session).isEqualTo(SESSION);
+          numbers.add(numberMax);
+        });
+    return numbers;
+  }
+
+  @Test
+  void the_first_worker_returns_nothing() {
+    reserve(10);
+    assertThat(returnedAt(1_000)).isEmpty();
+  }
+
+  @Test
+  void frequent_restarts_do_not_postpone_the_return() {
+    reserve(10);
+    crash();
+    assertThat(returnedAt(59)).isEmpty();
+    crash();
+    assertThat(returnedAt(60)).containsExactly(10L);
+    assertThat(returnedAt(61)).isEmpty();
+  }
+
+  @Test
+  void a_grant_that_never_arrived_is_returned_but_none_of_this_worker() {
+    worker.beginRequest(GROUP);
+    crash();
+    worker.beginRequest(GROUP);
+    reserve(21);
+    assertThat(returnedAt(60)).as("while a lower number may arrive").isEmpty();
+    receive(20);
+    reserve(22);
+    assertThat(returnedAt(60)).containsExactly(19L);
+  }
+
+  @Test
+  void a_failed_return_is_retried() {
+    reserve(10);
+    crash();
+    now = 60;
+    worker.releaseDue(
+        (group, session, numberMax) -> {
+          throw new ErrorCodeException(ErrorCode.TIMED_OUT);
+        });
+    assertThat(returnedAt(61)).containsExactly(10L);
+  }
+
+  @Test
+  void the_records_of_version_1_are_read() {
+    state.add(RecordKind.BLOCKS_TO_RETURN, GROUP, 9, 5, 30);
+    state.add(RecordKind.LAST_GRANT, GROUP, 9, 8);
+    crash();
+    assertThat(returnedAt(30)).containsExactly(5L);
+    assertThat(returnedAt(60)).containsExactly(8L);
+  }
+}

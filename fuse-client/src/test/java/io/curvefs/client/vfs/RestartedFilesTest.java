@@ -1,0 +1,388 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.OnLocalMount.CALLER;
+import static io.curvefs.client.vfs.OnLocalMount.name;
+import static io.curvefs.client.vfs.OnLocalMount.random;
+import static io.curvefs.client.vfs.OnLocalMount.read;
+import static io.curvefs.client.vfs.OnLocalMount.refusal;
+import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.testing.LocalVolumeMount;
+import io.curvefs.client.testing.LossySegments;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.fault.FaultyObjectStore;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.SetAttributes;
+import java.io.Closeable;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Open files and their data when a worker is replaced. */
+@Timeout(120)
+class RestartedFilesTest {
+  private static final int PART = 5_000;
+  private static final ByteBuffer CONTENT = random(1, 3 * PART).asReadOnlyBuffer();
+
+  private static LocalCluster cluster;
+  private static int number;
+
+  private Storage storage;
+  private String fileSystem;
+  private LossySegments segments = new LossySegments();
+  private FaultyObjectStore objects;
+  private boolean isStoreDown;
+  private Vfs vfs;
+  private FileIoProvider data;
+  private Closeable worker;
+  private long handle;
+  private InodeId file;
+
+  enum Storage {
+    BUCKET,
+    WRITEBACK,
+    VOLUME
+  }
+
+  @BeforeAll
+  static void startCluster(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 1);
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @AfterEach
+  void stopWorker() throws IOException {
+    worker.close();
+  }
+
+  /** Mounts a new file system, and creates a file in it. */
+  private void mount(Storage kind) throws IOException {
+    storage = kind;
+    fileSystem = "restarted" + ++number;
+    if (kind == Storage.VOLUME) {
+      cluster.createVolumeFileSystem(fileSystem, 4, 129);
+    } else {
+      cluster.createFileSystem(fileSystem);
+    }
+    start(MountState.inMemory());
+    handle = vfs.createOpen(CALLER, vfs.root(), name("file"), 0644).handle();
+    file = vfs.inodeOf(handle);
+  }
+
+  private void start(MountState state) throws IOException {
+    if (storage == Storage.VOLUME) {
+      LocalVolumeMount mount = new LocalVolumeMount(cluster, fileSystem, device -> device, state);
+      vfs = mount.vfs;
+      data = mount.contents;
+      worker = mount::crash;
+    } else {
+      LossySegments journal = storage == Storage.WRITEBACK ? segments : null;
+      LocalMount mount = new LocalMount(cluster, fileSystem, this::faulty, journal, state);
+      vfs = mount.vfs;
+      data = mount.data;
+      worker = mount::crash;
+    }
+  }
+
+  private ObjectStore faulty(ObjectStore store) {
+    objects = new FaultyObjectStore(store, 1);
+    setStoreDown(isStoreDown);
+    return objects;
+  }
+
+  private void setStoreDown(boolean down) {
+    isStoreDown = down;
+    objects.heal();
+    if (down) {
+      objects.failOften(
+          FaultyObjectStore.Operation.PUT, 1, ObjectStoreException.Kind.ACCESS_DENIED);
+    }
+  }
+
+  private void restart(MountState left) throws IOException {
+    segments = segments.copy();
+    worker.close();
+    start(left);
+  }
+
+  private void crash() throws IOException {
+    restart(vfs.state().afterCrash());
+  }
+
+  private void upgrade() throws IOException {
+    restart(vfs.state().afterUpgrade());
+  }
+
+  private void writePart(long through, int part) throws IOException {
+    vfs.write(through, (long) part * PART, CONTENT.slice(part * PART, PART));
+  }
+
+  private void close(long closed) throws IOException {
+    vfs.flushOnClose(closed);
+    vfs.release(closed);
+  }
+
+  private void assertHasParts(int parts) throws IOException {
+    assertThat(read(vfs, file, 0, 4 * PART)).isEqualTo(CONTENT.slice(0, parts * PART));
+  }
+
+  private void assertFails(long writer) {
+    assertThat(refusal(() -> writePart(writer, 2))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.flush(writer))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.flushOnClose(writer))).isEqualTo(ErrorCode.EIO);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void dirty_data_survives_an_upgrade_and_flushed_data_a_crash(Storage kind) throws IOException {
+    mount(kind);
+    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
+    writePart(handle, 0);
+    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
+    upgrade();
+    writePart(handle, 1);
+    vfs.flush(handle);
+    crash();
+    writePart(handle, 2);
+    close(handle);
+
+    ByteBuffer seen = ByteBuffer.allocate(4 * PART);
+    vfs.read(reader, 0, seen);
+    assertThat(seen.flip()).isEqualTo(CONTENT);
+    assertThat(vfs.attributes(file).mode()).isEqualTo(0755);
+    close(reader);
+    crash();
+    assertThat(vfs.openHandles()).isZero();
+    assertHasParts(3);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void writers_of_a_file_that_lost_data_fail_in_all_later_workers(Storage kind) throws IOException {
+    mount(kind);
+    long idleWriter = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
+    long ofOtherFile = vfs.createOpen(CALLER, vfs.root(), name("other"), 0644).handle();
+    writePart(handle, 0);
+    vfs.flush(handle);
+    writePart(handle, 1);
+    crash();
+
+    for (int restarts = 0; restarts < 2; restarts++) {
+      assertFails(handle);
+      assertFails(idleWriter);
+      assertThat(
+              refusal(() -> vfs.renames().rename(vfs.root(), name("file"), vfs.root(), name("b"))))
+          .isEqualTo(ErrorCode.EIO);
+      assertThat(vfs.read(reader, 0, ByteBuffer.allocate(4 * PART))).isEqualTo(PART);
+      vfs.flushOnClose(reader);
+      assertThat(refusal(() -> vfs.flush(reader))).isEqualTo(ErrorCode.EIO);
+      List<InodeId> invalidated = new ArrayList<>();
+      vfs.resumed(invalidated::add);
+      assertThat(invalidated).containsExactly(file);
+      upgrade();
+    }
+    writePart(ofOtherFile, 0);
+    close(ofOtherFile);
+
+    long reopened = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    crash();
+    writePart(reopened, 1);
+    close(reopened);
+    assertHasParts(2);
+  }
+
+  @Test
+  void the_error_for_dropped_data_survives_an_upgrade() throws IOException {
+    mount(Storage.BUCKET);
+    writePart(handle, 0);
+    // A file that is deleted in spite of its handle, as after the session has expired
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      InodeId gone =
+          other.vfs.make(CALLER, vfs.root(), name("gone"), FileType.REGULAR, 0644, 0).id();
+      other.vfs.unlink(vfs.root(), name("gone"));
+      vfs.state().add(RecordKind.FILE_HANDLE, gone.value(), 77, 0, 1);
+    }
+    upgrade();
+    writePart(77, 0);
+    assertThat(refusal(() -> vfs.flush(77))).isNotNull();
+    upgrade();
+    assertFails(77);
+    close(handle);
+  }
+
+  @Test
+  void data_that_was_committed_in_the_background_counts_as_flushed() throws Exception {
+    mount(Storage.BUCKET);
+    vfs.write(handle, 0, ByteBuffer.allocate(64 << 20)); // a whole chunk is committed at once
+    awaitThat("the commit", () -> vfs.dirtyFiles() == 0);
+    crash();
+    close(handle);
+    assertThat(vfs.attributes(file).length()).isEqualTo(64 << 20);
+  }
+
+  @Test
+  void an_upgrade_is_abandoned_while_dirty_data_cannot_be_flushed() throws IOException {
+    mount(Storage.BUCKET);
+    writePart(handle, 0);
+    setStoreDown(true);
+    assertThatThrownBy(this::upgrade).hasMessageContaining("cannot flush dirty data");
+    vfs.state().resume();
+    writePart(handle, 1);
+
+    setStoreDown(false);
+    upgrade();
+    close(handle);
+    assertHasParts(2);
+  }
+
+  @Test
+  void data_written_after_the_first_flush_of_an_upgrade_is_flushed_too() throws IOException {
+    mount(Storage.BUCKET);
+    vfs.state().flushAhead();
+    writePart(handle, 0);
+    vfs.state().prepare();
+    crash();
+    close(handle);
+    assertHasParts(1);
+  }
+
+  @Test
+  void with_writeback_restarts_need_no_object_store() throws Exception {
+    mount(Storage.WRITEBACK);
+    setStoreDown(true);
+    writePart(handle, 0);
+    upgrade();
+    writePart(handle, 1);
+    vfs.flush(handle);
+    crash();
+    writePart(handle, 2);
+    assertHasParts(3);
+
+    setStoreDown(false);
+    close(handle);
+    assertThat(data.find(file))
+        .as("close has waited until other mounts see all")
+        .satisfiesAnyOf(io -> assertThat(io).isNull(), io -> assertThat(io.isDirty()).isFalse());
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      assertThat(read(other.vfs, file, 0, 4 * PART)).isEqualTo(CONTENT);
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_resent_append_takes_effect_once(Storage kind) throws IOException {
+    mount(kind);
+    writePart(handle, 0);
+    vfs.state().beginRequest(8, false);
+    vfs.write(handle, vfs.appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    vfs.flush(handle); // by another thread, before the reply
+    crash();
+
+    RequestScope resent = vfs.state().beginRequest(8, true);
+    vfs.write(handle, vfs.appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    resent.end();
+    assertThat(vfs.appendOffset(handle, PART)).isEqualTo(2 * PART);
+    close(handle);
+    assertHasParts(2);
+  }
+
+  @Test
+  void handles_are_not_reused_and_internal_ones_are_not_inherited() throws IOException {
+    mount(Storage.BUCKET);
+    vfs.createOpenInternal(CALLER, vfs.root(), name("of-a-job"), 0644);
+    close(handle);
+    crash();
+    assertThat(vfs.openHandles()).isZero();
+    assertThat(vfs.open(file, Vfs.OpenMode.READ).handle()).isGreaterThan(handle + 1);
+  }
+
+  /** Opens and reads the file, and returns whether the kernel may keep its pages. */
+  private boolean keepsPages() throws IOException {
+    Vfs.OpenResult opened = vfs.open(file, Vfs.OpenMode.READ);
+    vfs.read(opened.handle(), 0, ByteBuffer.allocate(1));
+    return opened.keepPages();
+  }
+
+  @Test
+  void the_kernel_keeps_the_pages_of_an_unchanged_open_file_across_an_upgrade_only()
+      throws IOException {
+    mount(Storage.BUCKET);
+    writePart(handle, 0);
+    close(handle);
+    assertThat(keepsPages()).isTrue();
+    upgrade();
+    assertThat(keepsPages()).isTrue();
+
+    vfs.state().prepare();
+    crash();
+    assertThat(keepsPages()).isFalse();
+
+    upgrade();
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      long writer = other.vfs.open(file, Vfs.OpenMode.WRITE).handle();
+      other.vfs.write(writer, 0, random(2, PART));
+      other.vfs.release(writer);
+    }
+    assertThat(keepsPages()).isFalse();
+  }
+
+  @Test
+  void without_opens_the_pages_of_an_earlier_worker_are_dropped_once() throws IOException {
+    mount(Storage.BUCKET);
+    close(handle);
+    upgrade();
+    List<InodeId> invalidated = new ArrayList<>();
+    vfs.setStalePageListener(invalidated::add);
+    vfs.attributes(file);
+    vfs.attributes(file);
+    assertThat(invalidated).containsExactly(file);
+  }
+
+  @Test
+  void the_records_of_version_1_are_read() throws IOException {
+    mount(Storage.BUCKET);
+    writePart(handle, 0);
+    close(handle);
+    long generation = vfs.attributes(file).generation();
+    long version = vfs.attributes(file).dataVersion();
+    vfs.state().add(RecordKind.FILE_HANDLE, file.value(), 70, generation, 1, 1, 0);
+    vfs.state().add(RecordKind.FILE_HANDLE, file.value(), 71, generation, 1, 1, 1);
+    vfs.state().add(RecordKind.CACHED_VERSIONS, file.value(), version, version);
+    upgrade();
+    assertThat(keepsPages()).isTrue();
+    assertFails(71);
+    writePart(70, 1);
+    vfs.flush(70);
+
+    vfs.state().add(RecordKind.DIRTY_FILE, file.value());
+    crash();
+    assertFails(70);
+    assertHasParts(2);
+  }
+}

@@ -1,0 +1,240 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.testing.Crowd;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Open directories, the kernel's cached names, and tree jobs when a worker is replaced. */
+@Timeout(120)
+class RestartedNamesTest extends OnLocalMount {
+  private static final int THREAD = 100;
+
+  private void restart(MountState left) throws IOException {
+    mount.crash();
+    mount = new LocalMount(cluster, fileSystem, store -> store, null, left);
+    vfs = mount.vfs;
+  }
+
+  private void crash() throws IOException {
+    restart(vfs.state().afterCrash());
+  }
+
+  private Attributes make(String file) throws IOException {
+    return vfs.make(CALLER, root, name(file), FileType.REGULAR, 0644, 0);
+  }
+
+  private static String numbered(int index) {
+    return "f-%06d".formatted(index);
+  }
+
+  /** Returns the next names, each with the offset after it. */
+  private Map<String, Long> list(long handle, long offset, int room) throws IOException {
+    Map<String, Long> next = new LinkedHashMap<>();
+    vfs.directories()
+        .read(
+            handle,
+            offset,
+            (entry, inode, type, after) ->
+                next.size() < room && next.put(entry.toStringUtf8(), after) == null);
+    return next;
+  }
+
+  @Test
+  void a_listing_continues_exactly_although_listed_entries_are_removed() throws Exception {
+    Crowd.make(PAGES_AND_MORE, index -> make(numbered(index)));
+    long handle = vfs.directories().open(root);
+    List<String> listed = new ArrayList<>();
+    long offset = 2;
+    while (true) {
+      list(handle, offset, 700); // its reply is lost
+      crash();
+      Map<String, Long> reply = list(handle, offset, 700);
+      if (reply.isEmpty()) {
+        break;
+      }
+      List<String> used =
+          reply.keySet().stream().limit(650).toList(); // the caller's buffer is full
+      listed.addAll(used);
+      offset = reply.get(used.get(used.size() - 1));
+      vfs.unlink(root, name(used.get(0)));
+      vfs.unlink(root, name(used.get(used.size() - 1)));
+      crash();
+    }
+    assertThat(listed)
+        .isEqualTo(IntStream.range(0, PAGES_AND_MORE).mapToObj(i -> numbered(i)).toList());
+    assertThat(vfs.state().inherited(RecordKind.DIRECTORY_HASHES)).hasSize(1);
+
+    // Rewound, and then an offset in an earlier page
+    Map<String, Long> again = list(handle, 0, PAGES_AND_MORE);
+    assertThat(again).hasSizeGreaterThan(MetaClient.LIST_PAGE).doesNotContainKey(numbered(0));
+    list(handle, again.get(numbered(PAGES_AND_MORE - 2)), 1);
+    vfs.unlink(root, name(numbered(5)));
+    restart(vfs.state().afterUpgrade());
+    assertThat(list(handle, again.get(numbered(9)), 1)).containsOnlyKeys(numbered(10));
+
+    vfs.directories().release(handle);
+    MountState left = vfs.state().afterCrash();
+    assertThat(left.inherited(RecordKind.DIRECTORY_PAGE)).isEmpty();
+    assertThat(left.inherited(RecordKind.DIRECTORY_HASHES)).isEmpty();
+  }
+
+  @Test
+  void the_directory_records_of_version_1_are_read() throws IOException {
+    make("b");
+    make("c");
+    MountState state = vfs.state();
+    state.add(RecordKind.DIRECTORY_HANDLE, root.value(), 7, root.value());
+    String key = "0700000000000000" + "0000000000000000";
+    // A page that had "a" and "b", and is not the last
+    state.addBytes(RecordKind.DIRECTORY_PAGE, HexFormat.of().parseHex(key + "020000000000000062"));
+    state.addBytes(
+        RecordKind.DIRECTORY_HASHES,
+        HexFormat.of().parseHex(key + "8cec01864cdc63af" + "a5f101864cdf63af"));
+    crash();
+    assertThat(list(7, 3, 10)).containsExactly(Map.entry("b", 4L), Map.entry("c", 5L));
+    vfs.directories().release(7);
+  }
+
+  private void trackNames() {
+    vfs.paths().track((parent, entry) -> true);
+  }
+
+  /** Gives the kernel an entry, which another mount then renames. */
+  private InodeId cacheStaleName() throws IOException {
+    trackNames();
+    Attributes file = make("current");
+    assertThat(vfs.paths().mayCache(root, name("current"), file)).isTrue();
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      other.vfs.renames().rename(root, name("current"), root, name("previous"));
+    }
+    return file.id();
+  }
+
+  @Test
+  void an_open_through_a_name_of_an_earlier_worker_is_validated_and_its_retry_passes()
+      throws IOException {
+    InodeId file = cacheStaleName();
+    crash();
+    trackNames();
+    RequestScope open = vfs.state().beginRequest(2, false);
+    assertThat(refusal(() -> vfs.paths().validate(file, THREAD))).isEqualTo(ErrorCode.ESTALE);
+    open.end();
+
+    crash();
+    trackNames();
+    vfs.paths().validate(file, THREAD);
+  }
+
+  @Test
+  void a_thread_that_is_retrying_gets_no_second_estale() throws IOException {
+    InodeId file = cacheStaleName();
+    vfs.paths().expectRetry(THREAD);
+    vfs.state().beginRequest(2, false);
+    assertThat(vfs.paths().isRetry(THREAD)).isTrue();
+    crash();
+
+    trackNames();
+    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
+    assertThat(vfs.paths().isRetry(THREAD)).isTrue();
+    vfs.paths().validate(file, THREAD);
+  }
+
+  @Test
+  void a_file_that_is_held_for_a_retry_is_released_by_the_successor() throws IOException {
+    vfs.state().add(RecordKind.HELD_FILE, make("held").id().value());
+    crash();
+    assertThat(vfs.state().inherited(RecordKind.HELD_FILE)).isNotEmpty();
+    vfs.state().finishResends();
+    assertThat(vfs.state().afterCrash().inherited(RecordKind.HELD_FILE)).isEmpty();
+  }
+
+  @Test
+  void the_name_records_of_version_1_are_read_and_their_number_is_bounded() {
+    ByteBuffer saved = ByteBuffer.allocate(41).order(ByteOrder.LITTLE_ENDIAN);
+    saved.putLong(1).putLong(5).putLong(6).putLong(3).putLong(1_000);
+    MountState state = MountState.inMemory();
+    state.addBytes(
+        RecordKind.KERNEL_DENTRY, saved.put("n".getBytes(StandardCharsets.UTF_8)).array());
+    state = state.afterCrash();
+    PathWalkDentryTracker tracker =
+        new PathWalkDentryTracker(Duration.ofSeconds(1), 100_000, () -> 0, state);
+    tracker.inherit(Set.of());
+
+    PathWalkDentryTracker.Dentry found = tracker.leadingTo(new InodeId(6)).get(0);
+    assertThat(found.name)
+        .isEqualTo(new PathWalkDentryTracker.DentryKey(new InodeId(5), name("n")));
+    assertThat(found.childVersion).isEqualTo(3);
+    assertThat(tracker.nanosLeft(found)).isEqualTo(1_000 + PathWalkDentryTracker.GRACE.toNanos());
+
+    for (int i = 0; i < 70_000; i++) {
+      tracker.add(new PathWalkDentryTracker.DentryKey(root, name("f" + i)), new InodeId(10 + i), 0);
+    }
+    assertThat(state.afterCrash().inherited(RecordKind.KERNEL_DENTRY).size())
+        .isBetween(65_000, 66_000);
+  }
+
+  private record RootCredentials(int uid, int gid, int thread)
+      implements ControlXattrs.CallerCredentials {
+    @Override
+    public boolean isInGroup(int group) {
+      return group == gid;
+    }
+  }
+
+  @Test
+  void a_tree_job_prevents_an_upgrade_and_is_not_started_twice() throws Exception {
+    RootCredentials caller = new RootCredentials(0, 0, 0);
+    ByteString copy =
+        TreeRequest.newBuilder()
+            .setThreads(1)
+            .setCopy(CopyTree.getDefaultInstance())
+            .build()
+            .toByteString();
+    try (TreeJobs jobs = new TreeJobs(false, false)) {
+      jobs.serve(new TreeServices(mount.namespace, vfs));
+      jobs.set(caller, root, TreeJobs.START + "a", copy);
+      assertThatThrownBy(vfs.state()::prepare).hasMessageContaining("is running in the mount");
+      vfs.state().resume();
+
+      jobs.set(caller, root, TreeJobs.CANCEL + "a", ByteString.EMPTY);
+      WritebackFixture.awaitThat(
+          "the job's end",
+          () -> TreeStatus.parseFrom(jobs.get(caller, root, TreeJobs.STATUS + "a")).getDone());
+      vfs.state().prepare();
+
+      vfs.state().beginRequest(2, true);
+      assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "b", copy)))
+          .isEqualTo(ErrorCode.EBADF);
+    }
+  }
+}
