@@ -51,6 +51,13 @@ groups:
           summary: 'The object store of {{ $labels.file_system }} is not responding to {{ $labels.instance }}'
           description: Applications get EIO after s3_timeout. See the mount's log for the cause.
 
+      - alert: CurveFSMountCrashed
+        expr: increase(curvefs_restarts_total{cause="crash"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The mount process of {{ $labels.mount_point }} at {{ $labels.instance }} crashed and was restarted'
+          description: Files with unflushed data fail with EIO. See the mount's log for the cause, and the kernel's log for an out-of-memory kill.
+
       - alert: CurveFSJournalGrowing
         expr: curvefs_writeback_oldest_seconds > 300 and delta(curvefs_writeback_bytes[10m]) >= 0
         for: 5m

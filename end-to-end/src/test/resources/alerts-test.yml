@@ -199,3 +199,19 @@ tests:
             exp_annotations:
               summary: "The memcached cache of /mnt at forged is failing"
               description: "Reads go to the object store instead. A cache disk or memcached server is failing, or an unauthorized client is writing to memcached."
+
+  - name: a recent crash fires; an upgrade, an old crash and a remount do not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_restarts_total{job="c",instance="gpu-7",file_system="train",mount_point="/mnt",cause="crash"}', values: '0x20 _ 1x10'}
+      - {series: 'curvefs_restarts_total{job="c",instance="upgraded",file_system="train",mount_point="/mnt",cause="upgrade"}', values: '0x20 1x10'}
+      - {series: 'curvefs_restarts_total{job="c",instance="earlier",file_system="train",mount_point="/mnt",cause="crash"}', values: '0 1x30'}
+      - {series: 'curvefs_restarts_total{job="c",instance="remounted",file_system="train",mount_point="/mnt",cause="crash"}', values: '3x20 0x10'}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CurveFSMountCrashed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'gpu-7', file_system: 'train', mount_point: '/mnt', cause: 'crash'}
+            exp_annotations:
+              summary: "The mount process of /mnt at gpu-7 crashed and was restarted"
+              description: "Files with unflushed data fail with EIO. See the mount's log for the cause, and the kernel's log for an out-of-memory kill."

@@ -26,8 +26,9 @@ import picocli.CommandLine.Parameters;
     description = {
       "List the mounts and commands that have a session. Shows each client's location,"
           + " version and token, the time since its last heartbeat (sent every 4 s; a client"
-          + " is fenced after 20 s), how many cluster changes it has not received, and how"
-          + " much of its write-back journal is not uploaded."
+          + " is fenced after 20 s), how many cluster changes it has not received, how"
+          + " much of its write-back journal is not uploaded, and how often its process was"
+          + " restarted after a crash or upgraded."
     })
 public final class ClientsCommand extends MetaServerRequestCommand {
   @Parameters(
@@ -99,7 +100,9 @@ public final class ClientsCommand extends MetaServerRequestCommand {
             Instant.ofEpochSecond(session.getSince().getSeconds()).toString())
         .with("silent_seconds", client.getSilentMillis() / 1000.0)
         .withIf(hasSentHeartbeat, "changes_behind", epoch - client.getRoutingEpoch())
-        .withIf(hasSentHeartbeat && reportsVersion, "staged_bytes", client.getStagedBytes());
+        .withIf(hasSentHeartbeat && reportsVersion, "staged_bytes", client.getStagedBytes())
+        .withIf(client.hasWorker(), "crashes", client.getWorker().getCrashes())
+        .withIf(client.hasWorker(), "upgrades", client.getWorker().getUpgrades());
   }
 
   private static TextTable table(CoordinateReply reply) {
@@ -115,7 +118,9 @@ public final class ClientsCommand extends MetaServerRequestCommand {
             "TOKEN",
             "SILENT",
             "BEHIND",
-            "STAGED");
+            "STAGED",
+            "CRASHES",
+            "UPGRADES");
     for (Client client : reply.getClientsList()) {
       Session session = client.getSession();
       JsonObject known = toJson(client, reply.getRoutingEpoch());
@@ -130,7 +135,9 @@ public final class ClientsCommand extends MetaServerRequestCommand {
           known.getOrDefault("token_id", "-"),
           DurationFormat.approximate(Duration.ofMillis(client.getSilentMillis())),
           known.getOrDefault("changes_behind", "-"),
-          known.containsKey("staged_bytes") ? ByteSize.text(client.getStagedBytes()) : "-");
+          known.containsKey("staged_bytes") ? ByteSize.text(client.getStagedBytes()) : "-",
+          known.getOrDefault("crashes", "-"),
+          known.getOrDefault("upgrades", "-"));
     }
     return table;
   }

@@ -26,6 +26,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 /** How workers follow each other, and how a supervised mount ends. */
 @Timeout(300)
@@ -95,6 +97,23 @@ class SupervisorTest {
     return mount.counted(name -> name.contains("operation=SET_LOCK"));
   }
 
+  private static void assertRestartsAreShown(Mount mount, int crashes, int upgrades) {
+    assertThat(mount.statistics())
+        .containsEntry("curvefs.restarts{cause=crash}", (double) crashes)
+        .containsEntry("curvefs.restarts{cause=upgrade}", (double) upgrades);
+    JsonNode clients =
+        JsonMapper.shared()
+            .readTree(cluster.run(List.of("clients", mount.fileSystem(), "--json")).ok().out());
+    assertThat(clients)
+        .filteredOn(client -> client.get("pid").asLong() == mount.pid())
+        .singleElement()
+        .satisfies(
+            client -> {
+              assertThat(client.get("crashes").asInt()).isEqualTo(crashes);
+              assertThat(client.get("upgrades").asInt()).isEqualTo(upgrades);
+            });
+  }
+
   private static void assertDead(Mount mount) {
     assertThat(Shell.run("stat", "-f", mount.root()).err()).contains("not connected");
   }
@@ -113,6 +132,8 @@ class SupervisorTest {
     long restarted = mount.pid();
     assertThat(directory.resolve("log")).content().contains("killed by signal 9; restarting");
 
+    assertRestartsAreShown(mount, 1, 0);
+
     assertThat(mount.upgrade("ro").oneLineError()).contains("option ro cannot change");
     assertThat(mount.pid()).as("after a failure before the pause").isEqualTo(restarted);
     try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
@@ -127,6 +148,7 @@ class SupervisorTest {
 
     launch(mount, "", "--take-over").ok();
     Mount.awaitEnd(supervisor);
+    assertRestartsAreShown(mount, 1, 3); // a failed handover that paused the mount counts too
     assertThat(waiter.hasAnswered()).isFalse();
     holder.close();
     assertThat(waiter.answer()).isEqualTo("ok");

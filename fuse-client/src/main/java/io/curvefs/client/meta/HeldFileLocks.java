@@ -1,19 +1,34 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.FileLock;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The locks that this mount holds on one file, across sessions. After a session expires they are
  * either all reclaimed in the next session or all lost permanently. Thread-safe.
  */
 public final class HeldFileLocks {
+  /** The words of {@link RecordKind#LOCK_CLAIM}. */
+  private static final int INODE = 0;
+
+  private static final int FIRST = 1;
+  private static final int HOLDER = 2;
+  private static final int LOST = 3;
+  private static final int RECLAIMS_FROM = 4;
+  private static final int RECLAIMS_TO = 15;
+
+  private final StateRecord saved;
   private final InodeId file;
   private final SessionId first;
 
@@ -27,11 +42,41 @@ public final class HeldFileLocks {
 
   private volatile boolean lost;
 
-  HeldFileLocks(InodeId file, SessionId first) {
-    this.file = file;
-    this.first = first;
-    this.holder = first;
-    possibleHolders.add(first);
+  /** Creates a claim, which successors inherit until it is {@link #discard discarded}. */
+  HeldFileLocks(MountState state, InodeId file, SessionId first) {
+    this(state.add(RecordKind.LOCK_CLAIM, file.value(), first.value(), first.value()));
+  }
+
+  HeldFileLocks(StateRecord saved) {
+    this.saved = saved;
+    this.file = new InodeId(saved.get(INODE));
+    this.first = new SessionId((int) saved.get(FIRST));
+    this.holder = new SessionId((int) saved.get(HOLDER));
+    this.lost = saved.get(LOST) != 0;
+    possibleHolders.add(holder);
+    for (int word = RECLAIMS_FROM; word < RECLAIMS_TO; word++) {
+      if (saved.get(word) > holder.value()) {
+        possibleHolders.add(new SessionId((int) saved.get(word)));
+      }
+    }
+  }
+
+  void discard() {
+    saved.remove();
+  }
+
+  /** Whether a lock, whose session is the {@link #first} of its claim, belongs to this one. */
+  public boolean includes(FileLock lock) {
+    return lock.getSession() == first.value();
+  }
+
+  /** Returns the claim of the first exclusive lock, or null if there is none. */
+  public static @Nullable HeldFileLocks fenceOf(List<FileLock> held, List<HeldFileLocks> claims) {
+    return held.stream()
+        .filter(lock -> lock.getType() == FileLock.Type.EXCLUSIVE)
+        .flatMap(lock -> claims.stream().filter(claim -> claim.includes(lock)))
+        .findFirst()
+        .orElse(null);
   }
 
   InodeId file() {
@@ -63,7 +108,13 @@ public final class HeldFileLocks {
     if (holder.equals(session)) {
       return List.of();
     }
-    possibleHolders.add(session);
+    if (possibleHolders.add(session)) {
+      int oldest = RECLAIMS_FROM;
+      for (int word = RECLAIMS_FROM; word < RECLAIMS_TO; word++) {
+        oldest = saved.get(word) < saved.get(oldest) ? word : oldest;
+      }
+      saved.set(oldest, session.value());
+    }
     return possibleHolders.stream().filter(other -> !other.equals(session)).toList();
   }
 
@@ -77,6 +128,7 @@ public final class HeldFileLocks {
     if (lost || !from.contains(holder)) {
       return false;
     }
+    saved.set(HOLDER, session.value());
     holder = session;
     possibleHolders.removeAll(from);
     return true;
@@ -92,6 +144,7 @@ public final class HeldFileLocks {
     if (lost || !from.contains(holder)) {
       return false;
     }
+    saved.set(LOST, 1);
     lost = true;
     return true;
   }

@@ -4,10 +4,8 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileLock;
-import io.curvefs.proto.GetLocks;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SetLock;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.List;
@@ -46,16 +44,19 @@ public final class LockClient {
             .inSession(
                 deadline,
                 session -> {
-                  HeldFileLocks claim = new HeldFileLocks(file, session.id);
                   try {
                     MutateReply reply =
                         meta.mutations().mutate(group, session, request(file, lock), deadline);
-                    return new FirstLockResult(claim, attributes(file, reply), null);
+                    return new FirstLockResult(
+                        new HeldFileLocks(meta.state(), file, session.id),
+                        attributes(file, reply),
+                        null);
                   } catch (ErrorCodeException e) {
                     if (!isInDoubt(e)) {
                       throw e;
                     }
-                    return new FirstLockResult(claim, null, e);
+                    return new FirstLockResult(
+                        new HeldFileLocks(meta.state(), file, session.id), null, e);
                   }
                 });
     meta.reclaimer().add(first.claim);
@@ -82,6 +83,19 @@ public final class LockClient {
   /** Discards a claim that no longer holds any locks. */
   public void end(HeldFileLocks claim) {
     meta.reclaimer().remove(claim);
+    claim.discard();
+  }
+
+  /**
+   * The locks that earlier workers have left on one file. Its fence is already set.
+   *
+   * @param claims oldest first
+   */
+  public record LockedFile(List<HeldFileLocks> claims, FileLockRecord saved) {}
+
+  /** Returns the inherited locks to the first caller, which is responsible for them from now on. */
+  public List<LockedFile> takeInherited() {
+    return meta.inheritedLocks().take();
   }
 
   private static MutateRequest.Builder request(InodeId file, FileLock lock) {
@@ -109,8 +123,7 @@ public final class LockClient {
 
   /** Returns the locks that all mounts hold on a file. */
   public List<FileLock> of(InodeId file) throws ErrorCodeException {
-    GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
-    return meta.read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
+    return meta.locksOf(file);
   }
 
   /**

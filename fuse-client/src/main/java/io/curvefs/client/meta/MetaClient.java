@@ -11,10 +11,12 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileLock;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetLocks;
 import io.curvefs.proto.GetXattr;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
@@ -73,7 +75,7 @@ public final class MetaClient implements AutoCloseable {
   private final MemcachedMembership cacheServers = new MemcachedMembership();
   private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
-  private final OpenFileTracker openFiles = new OpenFileTracker();
+  private final OpenFileTracker openFiles;
   private final OpenFileReporter reporter;
   private final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(LeaseClock::nanos);
 
@@ -81,6 +83,8 @@ public final class MetaClient implements AutoCloseable {
   private final @Nullable MetadataLeaseRenewer leaseRenewer;
 
   private final MutationSender mutations;
+  private final InheritedMutations inheritedMutations;
+  private final InheritedLocks inheritedLocks = new InheritedLocks();
   private final LockReclaimer reclaimer = new LockReclaimer();
   private final BlockReservationClient space;
   private final TrashClient trash;
@@ -106,7 +110,8 @@ public final class MetaClient implements AutoCloseable {
     this.routes = new MountRoutingTable(servers);
     this.leaders = new LeaderClient(rpc, routes::members, timer);
     this.requests = new MetaRequestMetrics(registry);
-    this.reporter = new OpenFileReporter(leaders, routes, openFiles, requests, leases);
+    this.openFiles = new OpenFileTracker(state);
+    this.reporter = new OpenFileReporter(leaders, routes, openFiles, requests, leases, state);
     this.sessions =
         new SessionKeeper(
             leaders,
@@ -118,15 +123,26 @@ public final class MetaClient implements AutoCloseable {
             description.toBuilder().setLeases(options.leases()).build(),
             this::onHeartbeat,
             Executors.newSingleThreadScheduledExecutor(
-                new DefaultThreadFactory("meta-session", true)));
+                new DefaultThreadFactory("meta-session", true)),
+            state);
     this.leaseRenewer =
         options.leases()
             ? new MetadataLeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
             : null;
     this.operationTimeout = options.operationMax();
+    this.inheritedMutations = new InheritedMutations(state, sessions, openFiles);
     this.mutations =
         new MutationSender(
-            leaders, routes, requests, sessions, leases, this::use, clock, operationTimeout);
+            leaders,
+            routes,
+            requests,
+            sessions,
+            leases,
+            this::use,
+            clock,
+            operationTimeout,
+            state,
+            inheritedMutations);
     this.space = new BlockReservationClient(this, routes, openFiles, sessions);
     this.trash = new TrashClient(this, routes);
     this.quotas = new QuotaClient(this, routes);
@@ -175,13 +191,35 @@ public final class MetaClient implements AutoCloseable {
     boolean connected = false;
     try {
       client.sessions.start(Deadline.in(connectTimeout), options.operationMax());
+      if (state.origin() != MountState.Origin.MOUNT) {
+        client.resume();
+      }
       connected = true;
       return client;
     } finally {
-      if (!connected) {
+      if (!connected && state.origin() == MountState.Origin.MOUNT) {
         client.close();
+      } else if (!connected) {
+        client.detach();
       }
     }
+  }
+
+  /** Continues where the previous worker stopped. Nothing may be cached or changed before. */
+  private void resume() throws ErrorCodeException {
+    inheritedMutations.resolve(mutations);
+    // Their leaders may be waiting for a report, or for the acknowledgement of a recall.
+    reporter.groupsEverUsed().forEach(this::use);
+    inheritedLocks.restore(this);
+    sessions.heartbeatNow();
+  }
+
+  InheritedMutations inheritedMutations() {
+    return inheritedMutations;
+  }
+
+  InheritedLocks inheritedLocks() {
+    return inheritedLocks;
   }
 
   private void onHeartbeat(SessionKeeper.ClientSession session) {
@@ -639,6 +677,11 @@ public final class MetaClient implements AutoCloseable {
     return found;
   }
 
+  List<FileLock> locksOf(InodeId file) throws ErrorCodeException {
+    GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
+    return read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
+  }
+
   public ByteString xattr(InodeId inode, ByteString name) throws ErrorCodeException {
     return read(
             inode,
@@ -687,12 +730,20 @@ public final class MetaClient implements AutoCloseable {
     long number = openFiles.beginOpen();
     create.getCreateBuilder().setOpenNumber(number);
     try {
-      MutationSender.MutationResult changed = mutations.change(parent, create);
+      MutationSender.MutationResult changed = mutations.changeOnce(parent, create);
       openFiles.opened(new InodeId(changed.reply().getInode().getId()), number);
       return changed;
     } finally {
       openFiles.endOpen(number);
     }
+  }
+
+  /**
+   * Closes this client but leaves its session to a successor, as the death of the process would.
+   */
+  public void detach() {
+    sessions.detach();
+    close();
   }
 
   @Override

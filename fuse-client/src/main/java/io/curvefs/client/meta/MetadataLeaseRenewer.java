@@ -60,6 +60,10 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private final SessionKeeper sessions;
   private final ScheduledExecutorService timer;
   private final Set<RaftGroupId> groups = ConcurrentHashMap.newKeySet();
+
+  /** The groups that have not granted this worker a lease yet. */
+  private final Set<RaftGroupId> awaitingLease = ConcurrentHashMap.newKeySet();
+
   private volatile boolean closed;
 
   /**
@@ -86,6 +90,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   void use(RaftGroupId group) {
     if (!groups.contains(group) && groups.add(group)) {
       reporter.markUsed(group);
+      awaitingLease.add(group);
       poll(group, 0);
     }
   }
@@ -114,10 +119,12 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     }
     leases.useSession(session.id);
     long sentAt = LeaseClock.nanos();
+    // The leader holds back the renewal of a predecessor's lease like any other, so ask briefly.
+    boolean isFirstLease = awaitingLease.contains(group);
     KeepOpenRequest request =
         reporter
             .request(session, group)
-            .setWaitMillis(WAIT_MILLIS)
+            .setWaitMillis(isFirstLease ? 1 : WAIT_MILLIS)
             .setForgotten(acknowledgedRecall)
             .build();
     call(group, request)
@@ -134,6 +141,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
               } else {
                 reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
                 if (reply.getLeaseMillis() > 0) {
+                  awaitingLease.remove(group);
                   long end =
                       MetadataReadLeaseTracker.expiry(
                           sentAt, Duration.ofMillis(reply.getLeaseMillis()));

@@ -2,6 +2,8 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -23,6 +25,7 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -35,7 +38,7 @@ import org.slf4j.LoggerFactory;
  * Sends metadata mutations with exactly-once semantics. Each request carries a session slot and a
  * sequence number, by which the Raft group detects retries. If the session expires, the group is
  * queried for whether the request was applied; if it was not, it is retried in the next session.
- * Thread-safe.
+ * The same holds across workers for a mutation sent with {@link #changeOnce}. Thread-safe.
  */
 final class MutationSender {
   private static final Logger log = LoggerFactory.getLogger(MutationSender.class);
@@ -48,6 +51,8 @@ final class MutationSender {
   private final Consumer<RaftGroupId> admission;
   private final WallClock clock;
   private final Duration operationTimeout;
+  private final MountState state;
+  private final InheritedMutations inherited;
   private final BlockReservationRetryQueue inDoubt = new BlockReservationRetryQueue();
 
   /** Files that applications on this mount have locked exclusively. */
@@ -67,7 +72,11 @@ final class MutationSender {
       MetadataReadLeaseTracker leases,
       Consumer<RaftGroupId> admission,
       WallClock clock,
-      Duration operationTimeout) {
+      Duration operationTimeout,
+      MountState state,
+      InheritedMutations inherited) {
+    this.state = state;
+    this.inherited = inherited;
     this.leaders = leaders;
     this.routes = routes;
     this.requests = requests;
@@ -121,7 +130,7 @@ final class MutationSender {
     from.forEach(earlier -> reclaim.addSessions(earlier.value()));
     RaftGroupId group = routes.groupOf(claim.file());
     try {
-      change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline);
+      change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline, null);
       if (claim.reclaimed(session.id, from)) {
         log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
       }
@@ -216,6 +225,22 @@ final class MutationSender {
   }
 
   /**
+   * Sends the mutation that the current FUSE request asks for. If the request is resent and an
+   * earlier worker's mutation was applied, returns the result of that instead. Not for mutations
+   * that a resent request might send with other content, such as commits.
+   */
+  MutationResult changeOnce(InodeId where, MutateRequest.Builder request)
+      throws ErrorCodeException {
+    RetryingMutation mutation = new RetryingMutation(where, request, locked.get(where), null);
+    MutateReply earlier = inherited.replyTo(where, request.getKindCase());
+    if (earlier != null) {
+      return changed(earlier, leases.beginMutation(mutation.group));
+    }
+    mutation.isNoted = true;
+    return mutation.run();
+  }
+
+  /**
    * Sends a mutation that depends on blocks reserved or uploaded by a specific session.
    *
    * @throws ErrorCodeException EIO if that session ended before the mutation was applied
@@ -247,6 +272,9 @@ final class MutationSender {
 
     /** The only session in which the mutation may be applied, or null for any session. */
     private final @Nullable SessionId owner;
+
+    /** Whether a successor must be able to find the result. */
+    private boolean isNoted;
 
     RetryingMutation(
         InodeId where,
@@ -290,7 +318,7 @@ final class MutationSender {
                 ErrorCode.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
             : claim.lostError();
       }
-      return change(group, session, request, deadline);
+      return change(group, session, request, deadline, isNoted ? where : null);
     }
 
     /**
@@ -298,24 +326,16 @@ final class MutationSender {
      */
     private @Nullable MutateReply lostReply(SessionKeeper.ClientSession session)
         throws ErrorCodeException {
-      ReadRequest read =
-          ReadRequest.newBuilder()
-              .setTarget(routes.target(group, session.id.value()))
-              .setGetLostReply(
-                  RequestId.newBuilder()
-                      .setSession(request.getTarget().getSession())
-                      .setSlot(request.getSlot())
-                      .setSequence(request.getSequence()))
+      RequestId last =
+          RequestId.newBuilder()
+              .setSession(request.getTarget().getSession())
+              .setSlot(request.getSlot())
+              .setSequence(request.getSequence())
               .build();
       try {
-        ReadReply reply =
-            RpcFutures.await(
-                requests.send(
-                    read.getKindCase(),
-                    () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
-        return reply.hasLostReply() ? reply.getLostReply() : null;
+        return storedReply(group, last, session, deadline);
       } catch (ErrorCodeException e) {
-        if (e.errorCode() != ErrorCode.EIO && e.errorCode() != ErrorCode.BAD_REQUEST) {
+        if (!isReplyGone(e)) {
           throw e;
         }
       }
@@ -336,6 +356,62 @@ final class MutationSender {
     }
   }
 
+  /**
+   * Returns the reply to a request of an expired session, or null if it was never applied.
+   *
+   * @throws ErrorCodeException see {@link #isReplyGone}
+   */
+  private @Nullable MutateReply storedReply(
+      RaftGroupId group, RequestId request, SessionKeeper.ClientSession session, Deadline deadline)
+      throws ErrorCodeException {
+    ReadRequest read =
+        ReadRequest.newBuilder()
+            .setTarget(routes.target(group, session.id.value()))
+            .setGetLostReply(request)
+            .build();
+    ReadReply reply =
+        RpcFutures.await(
+            requests.send(
+                read.getKindCase(),
+                () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
+    return reply.hasLostReply() ? reply.getLostReply() : null;
+  }
+
+  /** Whether a failure means that the group cannot tell if an earlier request was applied. */
+  static boolean isReplyGone(ErrorCodeException failure) {
+    return failure.errorCode() == ErrorCode.EIO || failure.errorCode() == ErrorCode.BAD_REQUEST;
+  }
+
+  /**
+   * Makes the outcome of an earlier worker's request final, by sending a substitute with the same
+   * slot and sequence number. The group applies only the first of the two.
+   *
+   * @return the reply to whichever was applied; null if the session has expired without either
+   * @throws ErrorCodeException see {@link #isReplyGone}
+   */
+  @CanIgnoreReturnValue
+  @Nullable MutateReply supersede(
+      RaftGroupId group, RequestId request, MutateRequest.Builder substitute, Deadline deadline)
+      throws ErrorCodeException {
+    MutateRequest message =
+        substitute
+            .setTarget(routes.target(group, request.getSession()))
+            .setSlot(request.getSlot())
+            .setSequence(request.getSequence())
+            .setTime(clock.now())
+            .build();
+    return inSession(
+            deadline,
+            session ->
+                Optional.ofNullable(
+                    session.id.value() == request.getSession()
+                        ? RpcFutures.await(
+                            leaders.call(
+                                group, RpcMethod.MUTATE, message, MutateReply.class, deadline))
+                        : storedReply(group, request, session, deadline)))
+        .orElse(null);
+  }
+
   MutateReply mutate(
       RaftGroupId group, SessionKeeper.ClientSession session, MutateRequest.Builder request)
       throws ErrorCodeException {
@@ -348,42 +424,79 @@ final class MutationSender {
       MutateRequest.Builder request,
       Deadline deadline)
       throws ErrorCodeException {
-    return change(group, session, request, deadline).reply;
+    return change(group, session, request, deadline, null).reply;
   }
 
+  /**
+   * Sends a mutation in one session.
+   *
+   * @param notedAt the inode under which to note it for the current FUSE request, or null for no
+   *     note
+   */
   @CanIgnoreReturnValue
   private MutationResult change(
       RaftGroupId group,
       SessionKeeper.ClientSession session,
       MutateRequest.Builder request,
-      Deadline deadline)
+      Deadline deadline,
+      @Nullable InodeId notedAt)
       throws ErrorCodeException {
     SessionRequestSlots.RequestSlot slot = session.slots(group).acquire(deadline);
+    long lockedInode =
+        Math.max(request.getSetLock().getInode(), request.getReclaimLocks().getInode());
     request
         .setTarget(routes.target(group, session.id.value()))
         .setSlot(slot.number)
-        .setSequence(slot.next());
+        .setSequence(slot.next(lockedInode));
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
       request.setTime(clock.now());
     }
     MetadataReadLeaseTracker.PendingMutation change = leases.beginMutation(group);
     request.setLease(change.lease());
-    return send(
-        new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build()),
-        change,
-        deadline);
+    BlockReservationRetryQueue.SlottedRequest slotted =
+        new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());
+    return notedAt == null
+        ? send(slotted, change, deadline, slotted::releaseSlot)
+        : sendNoted(slotted, notedAt, change, deadline);
+  }
+
+  /** Keeps the slot, and so the group's stored reply, until the kernel has its own reply. */
+  private MutationResult sendNoted(
+      BlockReservationRetryQueue.SlottedRequest request,
+      InodeId where,
+      MetadataReadLeaseTracker.PendingMutation change,
+      Deadline deadline)
+      throws ErrorCodeException {
+    StateRecord note = inherited.note(where, request.message());
+    boolean mayBeApplied = true;
+    try {
+      return send(request, change, deadline, () -> {});
+    } catch (ErrorCodeException e) {
+      mayBeApplied =
+          BlockReservationRetryQueue.isInDoubt(e) || e.errorCode() == ErrorCode.SESSION_EXPIRED;
+      throw e;
+    } finally {
+      if (mayBeApplied) {
+        state.currentRequest().afterReply(request::releaseSlot);
+      } else {
+        note.remove();
+        request.releaseSlot();
+      }
+    }
   }
 
   /** Resends a request. Its slot is released unless the request remains in doubt. */
   MutateReply send(BlockReservationRetryQueue.SlottedRequest request, Deadline deadline)
       throws ErrorCodeException {
-    return send(request, leases.beginMutation(request.group()), deadline).reply;
+    return send(request, leases.beginMutation(request.group()), deadline, request::releaseSlot)
+        .reply;
   }
 
   private MutationResult send(
       BlockReservationRetryQueue.SlottedRequest request,
       MetadataReadLeaseTracker.PendingMutation change,
-      Deadline deadline)
+      Deadline deadline,
+      Runnable releaseSlot)
       throws ErrorCodeException {
     boolean isInDoubt = false;
     CompletableFuture<MutationResult> response =
@@ -400,8 +513,13 @@ final class MutationSender {
             .whenComplete((reply, failure) -> failed(change, failure))
             .thenApply(reply -> changed(reply, change));
     try {
-      return RpcFutures.await(response);
+      MutationResult result = RpcFutures.await(response);
+      request.slot().markAnswered();
+      return result;
     } catch (ErrorCodeException e) {
+      if (!BlockReservationRetryQueue.isInDoubt(e)) {
+        request.slot().markAnswered();
+      }
       // the caller will not update the cached entries, so invalidate them
       if (e.errorCode() == ErrorCode.EINTR) {
         response.thenAccept(
@@ -415,7 +533,7 @@ final class MutationSender {
       throw e;
     } finally {
       if (!isInDoubt) {
-        request.releaseSlot();
+        releaseSlot.run();
       }
     }
   }

@@ -356,6 +356,20 @@ public final class NamespaceClient {
         changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
 
+  /** Like {@link #setAttributes(SetAttributes.Builder)}; not repeated for a resent FUSE request. */
+  public Attributes setAttributesOnce(SetAttributes.Builder set) throws ErrorCodeException {
+    return cache.putMutated(
+        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
+  }
+
+  /**
+   * Whether the current FUSE request is resent, and an earlier worker has applied its mutation. The
+   * checks that precede the mutation must then be skipped, because they would see its effect.
+   */
+  public boolean isAlreadyApplied() {
+    return meta.inheritedMutations().isApplied();
+  }
+
   /**
    * Commits attributes that this mount has already exposed to applications.
    *
@@ -372,7 +386,7 @@ public final class NamespaceClient {
    * MetaClient#supportsExtendedFeatures}.
    */
   public void setAcl(SetRights.Builder set) throws ErrorCodeException {
-    cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
+    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetRights(set)));
   }
 
   public Attributes preallocate(Promise.Builder promise) throws ErrorCodeException {
@@ -464,12 +478,12 @@ public final class NamespaceClient {
   }
 
   public void setXattr(SetXattr.Builder set) throws ErrorCodeException {
-    cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetXattr(set)));
+    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetXattr(set)));
   }
 
   public void removeXattr(InodeId inode, ByteString name) throws ErrorCodeException {
     cache.putMutated(
-        changes.change(
+        changes.changeOnce(
             inode,
             mutation()
                 .setRemoveXattr(RemoveXattr.newBuilder().setInode(inode.value()).setName(name))));

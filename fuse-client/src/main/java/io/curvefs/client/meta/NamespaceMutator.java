@@ -68,7 +68,9 @@ public final class NamespaceMutator {
     return created(
         create,
         mutateEntry(
-            parent, create.getName(), () -> changes.change(parent, mutation().setCreate(create))));
+            parent,
+            create.getName(),
+            () -> changes.changeOnce(parent, mutation().setCreate(create))));
   }
 
   /**
@@ -169,7 +171,7 @@ public final class NamespaceMutator {
         mutateEntry(
             parent,
             name,
-            () -> removing(known, () -> changes.change(parent, mutation().setUnlink(unlink))));
+            () -> removing(known, () -> changes.changeOnce(parent, mutation().setUnlink(unlink))));
     changed(parent, name, null, changed);
     expireRemoved(known);
     if (changed.reply().hasParent()) {
@@ -184,7 +186,8 @@ public final class NamespaceMutator {
     MetadataCache.LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
-        mutateEntry(parent, name, () -> changes.change(parent, mutation().setRemoveDir(remove)));
+        mutateEntry(
+            parent, name, () -> changes.changeOnce(parent, mutation().setRemoveDir(remove)));
     changed(parent, name, null, changed);
     expireRemoved(known);
     if (changed.reply().hasParent()) {
@@ -228,7 +231,7 @@ public final class NamespaceMutator {
     Link.Builder link =
         Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
     MutationSender.MutationResult changed =
-        mutateEntry(parent, name, () -> changes.change(parent, mutation().setLink(link)));
+        mutateEntry(parent, name, () -> changes.changeOnce(parent, mutation().setLink(link)));
     changed(parent, name, inode, changed);
     cache.expire(inode);
     return cache.putMutated(changed);
@@ -279,7 +282,7 @@ public final class NamespaceMutator {
     MutateRequest.Builder mutation = request.apply(rename);
     MutationSender.@Nullable MutationResult changed = null;
     try {
-      changed = removing(replaced, () -> changes.change(parent, mutation));
+      changed = removing(replaced, () -> changes.changeOnce(parent, mutation));
       if (!mutation.hasExchange()) {
         expireRemoved(replaced);
       }

@@ -1,6 +1,9 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -49,6 +52,11 @@ final class OpenFileReporter {
   /** Groups that have or may have admitted the session. Their leaders wait for its report. */
   private final Set<RaftGroupId> groups = ConcurrentHashMap.newKeySet();
 
+  private final MountState state;
+
+  /** The records of {@link #groups} and of the groups that earlier workers have used. */
+  private final Map<RaftGroupId, StateRecord> savedGroups = new ConcurrentHashMap<>();
+
   /** For each group, the leader that last received a full report. */
   private final Map<RaftGroupId, AcknowledgedReport> fullReports = new ConcurrentHashMap<>();
 
@@ -64,7 +72,12 @@ final class OpenFileReporter {
       MountRoutingTable routes,
       OpenFileTracker files,
       MetaRequestMetrics requests,
-      MetadataReadLeaseTracker leases) {
+      MetadataReadLeaseTracker leases,
+      MountState state) {
+    this.state = state;
+    for (StateRecord group : state.inherited(RecordKind.USED_GROUP)) {
+      savedGroups.put(new RaftGroupId((int) group.get(0)), group);
+    }
     this.leaders = leaders;
     this.routes = routes;
     this.files = files;
@@ -73,7 +86,13 @@ final class OpenFileReporter {
   }
 
   void markUsed(RaftGroupId group) {
+    savedGroups.computeIfAbsent(group, absent -> state.add(RecordKind.USED_GROUP, group.value()));
     groups.add(group);
+  }
+
+  /** Returns the groups that this or an earlier worker has used. */
+  List<RaftGroupId> groupsEverUsed() {
+    return List.copyOf(savedGroups.keySet());
   }
 
   void report(SessionKeeper.ClientSession session) {

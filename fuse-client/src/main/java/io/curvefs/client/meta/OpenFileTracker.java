@@ -1,6 +1,8 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.rpc.Deadline;
@@ -22,6 +24,11 @@ import org.jspecify.annotations.Nullable;
  * the next heartbeat if it is still open then. Thread-safe.
  */
 final class OpenFileTracker {
+  /**
+   * Each worker numbers its opens above those of its predecessors, so its reports replace theirs.
+   */
+  private static final int GENERATION_SHIFT = 40;
+
   private static final class OpenState {
     int handles;
     long lastNumber;
@@ -68,6 +75,20 @@ final class OpenFileTracker {
    */
   @GuardedBy("this")
   private long lastInFullReport;
+
+  /** Creates the tracker, with one open for each inherited handle and each inherited hold. */
+  OpenFileTracker(MountState state) {
+    lastNumber = state.generation() << GENERATION_SHIFT;
+    for (RecordKind kind : List.of(RecordKind.FILE_HANDLE, RecordKind.HELD_FILE)) {
+      state.inherited(kind).forEach(record -> inherit(new InodeId(record.get(0))));
+    }
+  }
+
+  /** Records an open of an earlier worker, which may or may not have reported it. */
+  synchronized void inherit(InodeId inode) {
+    opened(inode, ++lastNumber);
+    unreported.add(inode);
+  }
 
   /**
    * Allocates a number for an open request that is about to be sent. Must be followed by {@link

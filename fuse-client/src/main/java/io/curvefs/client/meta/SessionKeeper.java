@@ -2,6 +2,9 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
@@ -11,6 +14,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
@@ -35,7 +39,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Keeps the mount's session with the coordinator alive. The session is current while its lease is
  * valid. Once the lease may have expired, no requests are sent until there is a current session
- * again; callers wait for one until their deadline. Thread-safe.
+ * again; callers wait for one until their deadline. A worker resumes its predecessor's session.
+ * Thread-safe.
  */
 final class SessionKeeper implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SessionKeeper.class);
@@ -51,6 +56,13 @@ final class SessionKeeper implements AutoCloseable {
 
   private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(8);
 
+  /** The words of {@link RecordKind#SESSION}. */
+  private static final int FIRST_SEQUENCE = 0;
+
+  private static final int SESSION_ID = 1;
+
+  private final MountState state;
+  private final StateRecord saved;
   private final LeaderClient leaders;
   private final MountRoutingTable routes;
   private final MemcachedMembership cacheServers;
@@ -84,7 +96,7 @@ final class SessionKeeper implements AutoCloseable {
   private boolean closed;
 
   /** One registration with the coordinator, under which requests are sent. */
-  static final class ClientSession {
+  final class ClientSession {
     final SessionId id;
     private final Duration lease;
     private final Map<RaftGroupId, SessionRequestSlots> slots = new ConcurrentHashMap<>();
@@ -111,7 +123,8 @@ final class SessionKeeper implements AutoCloseable {
     }
 
     SessionRequestSlots slots(RaftGroupId group) {
-      return slots.computeIfAbsent(group, g -> new SessionRequestSlots());
+      return slots.computeIfAbsent(
+          group, g -> new SessionRequestSlots(state, id, g, saved.get(FIRST_SEQUENCE)));
     }
   }
 
@@ -131,7 +144,10 @@ final class SessionKeeper implements AutoCloseable {
       String fileSystem,
       Session description,
       Consumer<ClientSession> onHeartbeat,
-      ScheduledExecutorService thread) {
+      ScheduledExecutorService thread,
+      MountState state) {
+    this.state = state;
+    this.saved = state.inheritOrAdd(RecordKind.SESSION, SessionRequestSlots.randomFirstSequence());
     this.leaders = leaders;
     this.routes = routes;
     this.cacheServers = cacheServers;
@@ -144,14 +160,14 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * Registers the first session and starts sending heartbeats.
+   * Resumes or registers a session, and starts sending heartbeats.
    *
    * @param operationTimeout how long an operation waits for a routing refresh
    */
   void start(Deadline deadline, Duration operationTimeout) throws ErrorCodeException {
     refreshRouting(deadline);
     routes.setRefresher(() -> refreshRouting(Deadline.in(operationTimeout)));
-    ClientSession session = register(deadline);
+    ClientSession session = resumeOrRegister(deadline);
     begin(session);
     long period = session.lease.toMillis() / HEARTBEATS_PER_LEASE;
     thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
@@ -198,6 +214,24 @@ final class SessionKeeper implements AutoCloseable {
     return latest;
   }
 
+  private ClientSession resumeOrRegister(Deadline deadline) throws ErrorCodeException {
+    if (saved.get(SESSION_ID) != 0) {
+      SessionId id = new SessionId((int) saved.get(SESSION_ID));
+      long sentAt = LeaseClock.nanos();
+      try {
+        CoordinateReply reply = sendHeartbeat(id, deadline);
+        log.info("resumed session {} of the previous worker", id);
+        return new ClientSession(id, Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.SESSION_EXPIRED) {
+          throw e;
+        }
+        log.warn("session {} of the previous worker has expired; registering a new one", id);
+      }
+    }
+    return register(deadline);
+  }
+
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = LeaseClock.nanos();
     CoordinateReply reply =
@@ -209,6 +243,7 @@ final class SessionKeeper implements AutoCloseable {
                         .setUuid(routes.fileSystem().getUuid())
                         .setSession(description)),
             deadline);
+    saved.set(SESSION_ID, reply.getSession());
     return new ClientSession(
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
   }
@@ -321,15 +356,7 @@ final class SessionKeeper implements AutoCloseable {
         return;
       }
       long sentAt = LeaseClock.nanos();
-      CoordinateReply reply =
-          callCoordinator(
-              CoordinateRequest.newBuilder()
-                  .setHeartbeat(
-                      HeartbeatRequest.newBuilder()
-                          .setSession(session.id.value())
-                          .setRoutingEpoch(routes.epoch())
-                          .setStagedBytes(stagedBytes.getAsLong())),
-              Deadline.in(HEARTBEAT_TIMEOUT));
+      CoordinateReply reply = sendHeartbeat(session.id, Deadline.in(HEARTBEAT_TIMEOUT));
       session.renewed(sentAt);
       synchronized (this) {
         fatalError = null;
@@ -359,6 +386,24 @@ final class SessionKeeper implements AutoCloseable {
     }
   }
 
+  private CoordinateReply sendHeartbeat(SessionId id, Deadline deadline) throws ErrorCodeException {
+    return callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setHeartbeat(
+                HeartbeatRequest.newBuilder()
+                    .setSession(id.value())
+                    .setRoutingEpoch(routes.epoch())
+                    .setStagedBytes(stagedBytes.getAsLong())
+                    .setWorker(
+                        MountWorker.newBuilder()
+                            .setHost(description.getHost())
+                            .setPid(description.getPid())
+                            .setVersion(description.getVersion())
+                            .setCrashes(state.crashes())
+                            .setUpgrades(state.upgrades()))),
+        deadline);
+  }
+
   private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
       throws ErrorCodeException {
     request.setCluster(ClusterIdTag.of(routes.cluster()));
@@ -372,6 +417,13 @@ final class SessionKeeper implements AutoCloseable {
                     request.build(),
                     CoordinateReply.class,
                     deadline)));
+  }
+
+  /** Stops sending heartbeats and leaves the session to a successor, even after {@link #close}. */
+  synchronized void detach() {
+    closed = true;
+    current = null;
+    notifyAll();
   }
 
   /** Closes the session, so that other mounts need not wait for its lease to expire. */

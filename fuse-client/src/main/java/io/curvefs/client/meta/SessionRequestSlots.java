@@ -1,17 +1,26 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
 import io.curvefs.runtime.rpc.Deadline;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The request slots of one session in one Raft group. Each slot carries one request at a time, and
- * its sequence number lets the server detect a retry of a request that it has already executed.
- * Thread-safe.
+ * its sequence number lets the server detect a retry of a request that it has already executed. The
+ * state records each request that has no response, for {@link InheritedMutations}. Thread-safe.
  */
 final class SessionRequestSlots {
   /** More than a mount has threads; servers allow 1024. */
@@ -25,6 +34,24 @@ final class SessionRequestSlots {
 
   private static final long FIRST_SEQUENCE_MAX = 1L << 62;
   private static final SecureRandom RANDOM = new SecureRandom();
+
+  /** Each worker has its own range of sequence numbers, above those of its predecessors. */
+  private static final int GENERATION_SHIFT = 40;
+
+  /** The words of {@link RecordKind#REQUEST_SLOT}. The first four also start a mutation's note. */
+  static final int SESSION = 0;
+
+  static final int GROUP = 1;
+  static final int SLOT = 2;
+  static final int SEQUENCE = 3;
+  static final int LOCKED_INODE = 4;
+
+  private final MountState state;
+  private final SessionId session;
+  private final RaftGroupId group;
+
+  @GuardedBy("this")
+  private final List<StateRecord> records = new ArrayList<>();
 
   @GuardedBy("this")
   private final Deque<RequestSlot> free = new ArrayDeque<>();
@@ -40,18 +67,47 @@ final class SessionRequestSlots {
     final int number;
     private long sequence;
 
+    /** Null until the slot is first acquired. */
+    private @Nullable StateRecord saved;
+
     private RequestSlot(int number, long sequence) {
       this.number = number;
       this.sequence = sequence;
     }
 
-    long next() {
-      return ++sequence;
+    /**
+     * Returns the sequence number for a request that is about to be sent.
+     *
+     * @param lockedInode the inode if the request changes locks, otherwise 0
+     */
+    long next(long lockedInode) {
+      StateRecord record = Objects.requireNonNull(saved);
+      record.set(LOCKED_INODE, lockedInode);
+      record.set(SEQUENCE, ++sequence);
+      return sequence;
+    }
+
+    /** Records that the last request has a response, so that it cannot be applied later. */
+    void markAnswered() {
+      Objects.requireNonNull(saved).set(SEQUENCE, 0);
     }
   }
 
-  SessionRequestSlots() {
-    long first = RANDOM.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
+  /** Returns the number from which a new mount counts. */
+  static long randomFirstSequence() {
+    return RANDOM.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
+  }
+
+  /**
+   * Creates the slots.
+   *
+   * @param firstSequence the same for all workers of a mount
+   */
+  SessionRequestSlots(MountState state, SessionId session, RaftGroupId group, long firstSequence) {
+    this.state = state;
+    this.session = session;
+    this.group = group;
+    long first = firstSequence + (state.generation() << GENERATION_SHIFT);
     for (int i = 0; i < COUNT; i++) {
       free.add(new RequestSlot(i, first));
     }
@@ -78,7 +134,23 @@ final class SessionRequestSlots {
     if (expired) {
       throw new ErrorCodeException(ErrorCode.SESSION_EXPIRED);
     }
-    return free.pop(); // LIFO: using few slots keeps few rows on the server
+    RequestSlot slot = free.pop(); // LIFO: using few slots keeps few rows on the server
+    if (slot.saved == null) {
+      slot.saved = state.add(RecordKind.REQUEST_SLOT, session.value(), group.value(), slot.number);
+      records.add(slot.saved);
+    }
+    return slot;
+  }
+
+  /**
+   * Withholds a free slot until {@link #release}, so that the server retains its last reply.
+   *
+   * @return null if the slot is not free
+   */
+  synchronized @Nullable RequestSlot withhold(int number) {
+    RequestSlot slot = free.stream().filter(each -> each.number == number).findAny().orElse(null);
+    free.remove(slot);
+    return slot;
   }
 
   /**
@@ -87,6 +159,7 @@ final class SessionRequestSlots {
    */
   synchronized void expire() {
     expired = true;
+    records.forEach(StateRecord::remove);
     notifyAll();
   }
 

@@ -38,6 +38,7 @@ record MountIdentity(
     fixed.put("noacl", onOrOff(!options.acls()));
     fixed.put("no_open", onOrOff(options.noOpen()));
     fixed.put("passthrough", onOrOff(options.passthrough()));
+    fixed.put("noleases", onOrOff(!options.meta().leases())); // it is stored with the session
     fixed.put("norestart", onOrOff(!options.restarts()));
     fixed.put("writeback", onOrOff(writeback));
     fixed.put("writeback_dir", writeback ? FileNameCodec.of(options.writeback().directory()) : "");

@@ -53,6 +53,8 @@ final class MountMetricsRegistrar {
     gauge(DIRTY_FILES, vfs::dirtyFiles);
     counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
     counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());
+    counter("curvefs.restarts", vfs.state()::crashes, "cause", "crash");
+    counter("curvefs.restarts", vfs.state()::upgrades, "cause", "upgrade");
     ProcessMeters.register(registry);
   }
 

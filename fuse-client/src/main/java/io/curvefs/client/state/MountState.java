@@ -222,6 +222,14 @@ public final class MountState {
         .toList();
   }
 
+  /**
+   * For a kind that has one record: returns the inherited one, or else adds it with these words.
+   */
+  public StateRecord inheritOrAdd(RecordKind kind, long... words) {
+    List<StateRecord> found = inherited(kind);
+    return found.isEmpty() ? add(kind, words) : found.get(0);
+  }
+
   // ---- requests ----
 
   /** Starts a request, which is this thread's {@link #currentRequest} until it ends. */

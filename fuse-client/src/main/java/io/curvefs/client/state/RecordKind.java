@@ -78,9 +78,43 @@ public enum RecordKind {
    */
   BLOCKS_TO_RETURN(23),
 
-// ---- the session: 40 to 69 ----
+  // ---- the session: 40 to 69 ----
 
-;
+  /** The first worker's first sequence number, and the id of the last session, or 0 before it. */
+  SESSION(40),
+
+  /** A Raft group that may have admitted the session: group. */
+  USED_GROUP(41),
+
+  /**
+   * A request slot: session, Raft group, slot, the sequence number of a mutation that has no
+   * response or else 0, and the inode if that mutation changes locks or else 0.
+   */
+  REQUEST_SLOT(42),
+
+  /**
+   * Note of a mutation that must not be applied twice: session, Raft group, slot, sequence number,
+   * the field number of its kind in {@code MutateRequest}, and the inode that it was routed by.
+   */
+  MUTATION(43),
+
+  /** The counter of slice ids: its initial value, and the number of ids issued. */
+  SLICE_COUNTER(44),
+
+  /**
+   * The sessions of this mount's locks on a file: inode, the session that took the first lock, the
+   * one that last held them for certain, 1 if they are lost, and up to 11 sessions in which a
+   * reclaim was sent.
+   */
+  LOCK_CLAIM(45),
+
+  /**
+   * Bytes: inode, a serial number (64 bits each), the number of locks held (32 bits), those locks,
+   * and one more if its request is in flight. A lock is its owner, first byte, last byte, the
+   * handle or 0 if the owner has closed the file (64 bits each), and the first session of its
+   * claim, pid, type, and 1 for flock(2) (32 bits each).
+   */
+  FILE_LOCKS(46);
 
   final int code;
 

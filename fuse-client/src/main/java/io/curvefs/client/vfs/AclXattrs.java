@@ -82,7 +82,7 @@ final class AclXattrs {
   void remove(InodeId inode, ByteString name) throws IOException {
     if (!stored(namespace.lastKnown(inode), name).isEmpty()) {
       change(change(inode, name, ByteString.EMPTY));
-    } else if (name.equals(CAPABILITY)) {
+    } else if (name.equals(CAPABILITY) && !namespace.isAlreadyApplied()) {
       throw new ErrorCodeException(ErrorCode.ENODATA);
     }
   }

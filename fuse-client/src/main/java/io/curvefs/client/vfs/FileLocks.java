@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -52,6 +53,7 @@ public final class FileLocks implements AutoCloseable {
   private final KernelCacheTracker seen;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final LockWaitQueue waits = new LockWaitQueue(this);
+  private final LockReplyGate replies = new LockReplyGate();
 
   /**
    * Invalidates pages. An invalidation waits for reads and writes of the page, which in turn need a
@@ -67,6 +69,16 @@ public final class FileLocks implements AutoCloseable {
     this.namespace = namespace;
     this.files = files;
     this.seen = seen;
+    for (LockClient.LockedFile inherited : namespace.locks().takeInherited()) {
+      locked.put(inherited.saved().inode(), new HostFileLocks(inherited, namespace, files));
+    }
+    locked.forEach(
+        (inode, file) -> {
+          if (file.hasDepartedOwners()) {
+            waits.retryLater(() -> releaseClosedOrRetry(inode));
+          }
+        });
+    namespace.state().register(replies);
   }
 
   /** A pending lock request. It is completed exactly once, on any thread. */
@@ -170,10 +182,10 @@ public final class FileLocks implements AutoCloseable {
       if (e.errorCode() != ErrorCode.EAGAIN) {
         throw e;
       }
-      waits.add(inode, handle, change, waiter);
+      waits.add(inode, handle, change, replies.guard(waiter));
       return;
     }
-    grant(waiter, now);
+    grant(replies.guard(waiter), now);
   }
 
   /**

@@ -4,6 +4,8 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.FileLockRecord;
+import io.curvefs.client.meta.FileLockRecord.HandleLock;
 import io.curvefs.client.meta.HeldFileLocks;
 import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.meta.NamespaceClient;
@@ -52,13 +54,56 @@ final class HostFileLocks {
   /** Owners that have closed the file and whose locks are not yet released at the metaservers. */
   private final Set<LockOwner> departedOwners = ConcurrentHashMap.newKeySet();
 
+  @GuardedBy("this")
+  private final FileLockRecord saved;
+
   /** Number of threads using this object; guarded by the map that contains it. */
   int users;
 
   HostFileLocks(InodeId inode, NamespaceClient namespace, OpenFiles files) {
-    this.inode = inode;
+    this(new FileLockRecord(namespace.state(), inode), namespace, files);
+  }
+
+  private HostFileLocks(FileLockRecord saved, NamespaceClient namespace, OpenFiles files) {
+    this.inode = saved.inode();
+    this.saved = saved;
     this.namespace = namespace;
     this.files = files;
+  }
+
+  /** Continues with an earlier worker's locks. An owner whose handle is gone has departed. */
+  HostFileLocks(LockClient.LockedFile inherited, NamespaceClient namespace, OpenFiles files) {
+    this(inherited.saved(), namespace, files);
+    claims.addAll(inherited.claims());
+    held = saved.locks();
+    for (HandleLock each : saved.held()) {
+      if (files.contains(each.handle())) {
+        handles.put(LockOwner.of(each.lock()), each.handle());
+      } else {
+        departedOwners.add(LockOwner.of(each.lock()));
+      }
+    }
+  }
+
+  boolean hasDepartedOwners() {
+    return !departedOwners.isEmpty();
+  }
+
+  /**
+   * Saves the locks for a successor.
+   *
+   * @param pending a change that is about to be sent, or null
+   */
+  @GuardedBy("this")
+  private void save(@Nullable FileLock pending) {
+    saved.save(
+        held.stream().map(this::withHandle).toList(), pending == null ? null : withHandle(pending));
+  }
+
+  private HandleLock withHandle(FileLock lock) {
+    LockOwner owner = LockOwner.of(lock);
+    long handle = handles.getOrDefault(owner, 0L);
+    return new HandleLock(lock, departedOwners.contains(owner) ? 0 : handle);
   }
 
   List<FileLock> held() {
@@ -94,6 +139,7 @@ final class HostFileLocks {
       } else {
         handles.put(owner, handle);
       }
+      save(null);
     }
   }
 
@@ -163,6 +209,7 @@ final class HostFileLocks {
   private @Nullable Attributes request(FileLock change, @Nullable FileLock own) throws IOException {
     boolean takes = change.getType() != FileLock.Type.NONE;
     HeldFileLocks claim = own != null ? claimOf(own) : liveClaim();
+    save(change);
     if (claim != null) {
       try {
         Attributes now = namespace.locks().set(claim, change);
@@ -207,11 +254,7 @@ final class HostFileLocks {
 
   @GuardedBy("this")
   private HeldFileLocks claimOf(FileLock lock) {
-    return claims.stream().filter(claim -> isOf(claim, lock)).findFirst().orElseThrow();
-  }
-
-  private static boolean isOf(HeldFileLocks claim, FileLock lock) {
-    return lock.getSession() == claim.first().value();
+    return claims.stream().filter(claim -> claim.includes(lock)).findFirst().orElseThrow();
   }
 
   /**
@@ -254,9 +297,10 @@ final class HostFileLocks {
   @GuardedBy("this")
   private void updateHeld(List<FileLock> locks) {
     held = locks;
+    save(null);
     namespace.locks().fence(inode, fence());
     for (HeldFileLocks claim : List.copyOf(claims)) {
-      if (locks.stream().noneMatch(lock -> isOf(claim, lock))) {
+      if (locks.stream().noneMatch(claim::includes)) {
         claims.remove(claim);
         namespace.locks().end(claim);
       }
@@ -266,12 +310,7 @@ final class HostFileLocks {
   /** Returns the oldest claim with an exclusive lock, or null if there is none. */
   @GuardedBy("this")
   private @Nullable HeldFileLocks fence() {
-    for (FileLock lock : held) {
-      if (lock.getType() == FileLock.Type.EXCLUSIVE) {
-        return claimOf(lock);
-      }
-    }
-    return null;
+    return HeldFileLocks.fenceOf(held, claims);
   }
 
   /** Records that a process closed the file, and returns whether it held locks. */
@@ -314,14 +353,18 @@ final class HostFileLocks {
    * Releases the locks of departed owners. Owners whose release fails are retried by the next call.
    */
   synchronized void releaseDepartedOwners() throws IOException {
-    for (LockOwner owner : List.copyOf(departedOwners)) {
-      FileLock own = anyLockOf(owner);
-      if (own != null && !namespace.locks().holds(claimOf(own))) {
-        discardLostLocks(owner);
-      } else if (own != null) {
-        send(owner.unlock(), own);
+    try {
+      for (LockOwner owner : List.copyOf(departedOwners)) {
+        FileLock own = anyLockOf(owner);
+        if (own != null && !namespace.locks().holds(claimOf(own))) {
+          discardLostLocks(owner);
+        } else if (own != null) {
+          send(owner.unlock(), own);
+        }
+        departedOwners.remove(owner);
       }
-      departedOwners.remove(owner);
+    } finally {
+      save(null);
     }
   }
 }

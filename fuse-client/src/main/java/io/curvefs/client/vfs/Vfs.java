@@ -227,7 +227,9 @@ public final class Vfs {
       CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode)
       throws ErrorCodeException {
     options.requireWritable();
-    quotas.chargeCreate(parent);
+    if (!namespace.isAlreadyApplied()) {
+      quotas.chargeCreate(parent);
+    }
     return Create.newBuilder()
         .setParent(parent.value())
         .setName(name)
@@ -260,17 +262,17 @@ public final class Vfs {
     if (!set.hasLength()) {
       FileIo open = files.find(inode);
       if (open == null) {
-        return namespace.setAttributes(set);
+        return namespace.setAttributesOnce(set);
       }
       return mayDefer(set, inode) && open.attachToCommit(set)
           ? attributes(inode)
-          : open.setAttributes(set, () -> namespace.setAttributes(set));
+          : open.setAttributes(set, () -> namespace.setAttributesOnce(set));
     }
     return files.withContent(
         inode,
         file -> {
           quotas.chargeGrowth(file, set.getLength());
-          Attributes after = file.setAttributes(set, () -> namespace.setAttributes(set));
+          Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
           kernelCache.changedLocally(inode, after.dataVersion());
           file.changed();
           return after;

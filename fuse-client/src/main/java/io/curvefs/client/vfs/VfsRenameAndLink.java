@@ -47,12 +47,17 @@ public final class VfsRenameAndLink {
 
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
     options.requireWritable();
-    files.publish(inode);
+    if (!namespace.isAlreadyApplied()) {
+      files.publish(inode);
+    }
     return namespace.mutator().link(inode, parent, name);
   }
 
   private void prepare(InodeId parent, ByteString name, InodeId newParent) throws IOException {
     options.requireWritable();
+    if (namespace.isAlreadyApplied()) {
+      return;
+    }
     if (files.mayHaveUncommitted()) {
       files.publish(namespace.child(parent, name));
     }

@@ -122,7 +122,7 @@ public final class XattrHandler {
     if (directory.isSticky() && caller.uid() != 0 && caller.uid() != directory.uid()) {
       throw new ErrorCodeException(ErrorCode.EPERM);
     }
-    namespace.setAttributes(
+    namespace.setAttributesOnce(
         SetAttributes.newBuilder().setInode(inode.value()).setPoolSet(name.toStringUtf8()));
   }
 

@@ -123,7 +123,7 @@ class BlockReservationRetryQueueTest {
                           .setFileSystem(meta.fileSystem().getId())
                           .setSession(session.id.value()))
                   .setSlot(slot.number)
-                  .setSequence(slot.next())
+                  .setSequence(slot.next(0))
                   .build();
           BlockReservationRetryQueue.SlottedRequest request =
               new BlockReservationRetryQueue.SlottedRequest(group, session, slot, message);

@@ -2,6 +2,7 @@ package io.curvefs.client.meta;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.rpc.Deadline;
@@ -14,7 +15,7 @@ import org.junit.jupiter.api.Timeout;
 class OpenFileTrackerTest {
   private static final InodeId FILE = new InodeId(7);
 
-  private final OpenFileTracker files = new OpenFileTracker();
+  private final OpenFileTracker files = new OpenFileTracker(MountState.inMemory());
 
   private void open() {
     long number = files.beginOpen();

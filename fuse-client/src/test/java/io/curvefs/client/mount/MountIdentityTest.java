@@ -24,6 +24,7 @@ class MountIdentityTest {
       option.local_locks=off
       option.no_open=off
       option.noacl=off
+      option.noleases=off
       option.norestart=off
       option.passthrough=off
       option.ro=off
@@ -64,6 +65,7 @@ class MountIdentityTest {
 
   @ParameterizedTest
   @CsvSource({
+    "noleases, option noleases cannot change from off to on",
     "noacl, option noacl cannot change from off to on",
     "noallow_other, option allow_other",
     "local_locks, option local_locks",

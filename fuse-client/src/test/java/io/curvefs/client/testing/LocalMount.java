@@ -162,6 +162,22 @@ public final class LocalMount implements AutoCloseable {
         state);
   }
 
+  /** Starts a worker without a journal that continues from a state. */
+  public LocalMount(LocalCluster cluster, String fileSystem, MetaOptions options, MountState state)
+      throws IOException {
+    this(
+        cluster,
+        fileSystem,
+        options,
+        64 << 20,
+        MEMORY_CACHE_BYTES,
+        PASSING_BYTES,
+        UnaryOperator.identity(),
+        null,
+        JOURNAL_DEADLINE,
+        state);
+  }
+
   private LocalMount(
       LocalCluster cluster,
       String fileSystem,

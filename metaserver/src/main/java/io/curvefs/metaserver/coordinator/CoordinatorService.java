@@ -102,7 +102,8 @@ public final class CoordinatorService {
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
           coordinator.query(tables -> routing(tables, request.getGetRouting(), caller));
-      case LIST_FS -> coordinator.query(tables -> list(tables, request.getListFs(), caller));
+      case LIST_FS ->
+          coordinator.query(tables -> list(leaderTerm, tables, request.getListFs(), caller));
       case LIST_CLIENTS ->
           coordinator.query(
               tables -> clients(leaderTerm, tables, request.getListClients(), caller));
@@ -179,21 +180,25 @@ public final class CoordinatorService {
             leaderTerm
                 .leases()
                 .describe(new SessionId(session.getId()))
-                .setSession(session)
+                .setSession(leaderTerm.leases().withCurrentWorker(session))
                 .setFileSystem(fileSystem.getName()));
       }
     }
     return reply.build();
   }
 
-  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list, Asker caller)
+  private static CoordinateReply list(
+      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       reply.addFileSystems(
           FileSystemStatus.newBuilder()
               .setFileSystem(withoutSecrets(fileSystem))
-              .addAllSessions(tables.sessionsOf(fileSystem.getId())));
+              .addAllSessions(
+                  tables.sessionsOf(fileSystem.getId()).stream()
+                      .map(leaderTerm.leases()::withCurrentWorker)
+                      .toList()));
     }
     return reply.setRouting(tables.routing()).build();
   }
@@ -300,15 +305,15 @@ public final class CoordinatorService {
       throw new ErrorCodeException(
           ErrorCode.SESSION_EXPIRED, "session " + heartbeat.getSession() + " has expired");
     }
-    leaderTerm
-        .leases()
-        .recordStatus(
-            new SessionId(heartbeat.getSession()),
-            Client.newBuilder()
-                .setAsker(caller)
-                .setRoutingEpoch(heartbeat.getRoutingEpoch())
-                .setStagedBytes(heartbeat.getStagedBytes())
-                .build());
+    Client.Builder status =
+        Client.newBuilder()
+            .setAsker(caller)
+            .setRoutingEpoch(heartbeat.getRoutingEpoch())
+            .setStagedBytes(heartbeat.getStagedBytes());
+    if (heartbeat.hasWorker()) {
+      status.setWorker(heartbeat.getWorker());
+    }
+    leaderTerm.leases().recordStatus(new SessionId(heartbeat.getSession()), status.build());
     return lease(tables).setClosing(tokens.needsToken(caller)).build();
   }
 

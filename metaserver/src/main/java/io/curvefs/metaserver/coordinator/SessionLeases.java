@@ -3,6 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Client;
+import io.curvefs.proto.MountWorker;
+import io.curvefs.proto.Session;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
@@ -91,6 +93,20 @@ final class SessionLeases {
     return reportedStatus.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
         .setSilentMillis(
             Duration.ofNanos(now - lastHeartbeat.getOrDefault(session, now)).toMillis());
+  }
+
+  /** Returns a stored session with the host, pid and version of the process that uses it now. */
+  synchronized Session withCurrentWorker(Session stored) {
+    Client status = reportedStatus.get(new SessionId(stored.getId()));
+    if (status == null || !status.hasWorker()) {
+      return stored;
+    }
+    MountWorker worker = status.getWorker();
+    return stored.toBuilder()
+        .setHost(worker.getHost())
+        .setPid(worker.getPid())
+        .setVersion(worker.getVersion())
+        .build();
   }
 
   /** Returns whether all given sessions have the routing of the given epoch or a later one. */

@@ -71,6 +71,7 @@ final class MetricHelpTexts {
       curvefs.write.buffer.bytes.used Bytes of writes that are buffered or in flight.
       curvefs.write.files.dirty Open files with data that other hosts cannot see yet.
       curvefs.handles.open Open files and directories.
+      curvefs.restarts Times that the mount's worker process was replaced, by cause.
       curvefs.writeback.files Files with bytes in the write-back journal that are not committed.
       curvefs.writeback.blocks Blocks in the write-back journal that are not committed.
       curvefs.writeback.bytes Bytes in the write-back journal that are not committed.

@@ -75,7 +75,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             objects,
             cache,
             buffer,
-            new SliceIdGenerator(namespace.meta()::session, clock.micros()),
+            new SliceIdGenerator(namespace.meta()::session, clock.micros(), namespace.state()),
             namespace.meta().fileSystem().getUuid(),
             clock,
             background,

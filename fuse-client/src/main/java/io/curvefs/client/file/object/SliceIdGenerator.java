@@ -1,25 +1,31 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
-import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Generates slice IDs from the session ID and a counter, without contacting a metaserver. The
  * counter continues across sessions, because a thread may still use the previous session. It starts
  * at the current time, because a session ID can be reused after a restore from a backup if some
- * metaservers run an older version, or if more than one session per second was created.
- * Thread-safe.
+ * metaservers run an older version, or if more than one session per second was created. A worker
+ * continues the counter of its predecessor, whose session it resumes. Thread-safe.
  */
 public final class SliceIdGenerator {
   /** The number of counter values; 0 is not used. */
   private static final long COUNT = 0xFFFF_FFFFL;
 
+  /** The words of {@link RecordKind#SLICE_COUNTER}. */
+  private static final int FIRST = 0;
+
+  private static final int ISSUED = 1;
+
   private final SessionSupplier sessions;
-  private final long first;
-  private final AtomicLong issued = new AtomicLong();
+  private final StateRecord counter;
 
   /** Supplies the current session. */
   @FunctionalInterface
@@ -30,11 +36,11 @@ public final class SliceIdGenerator {
   /**
    * Creates a generator.
    *
-   * @param first the initial counter value, 0 or more
+   * @param first the initial counter value, 0 or more, unless the state has one
    */
-  SliceIdGenerator(SessionSupplier sessions, long first) {
+  SliceIdGenerator(SessionSupplier sessions, long first, MountState state) {
     this.sessions = sessions;
-    this.first = first % COUNT;
+    this.counter = state.inheritOrAdd(RecordKind.SLICE_COUNTER, first % COUNT);
   }
 
   public SliceId next() throws ErrorCodeException {
@@ -45,16 +51,22 @@ public final class SliceIdGenerator {
   public SliceId next(int count) throws ErrorCodeException {
     SessionId session = sessions.current();
     while (true) {
-      long number = issued.getAndAdd(count);
+      long number = issue(count);
       if (number + count > COUNT) {
         throw new ErrorCodeException(
             ErrorCode.EIO,
             "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
       }
-      long counter = (first + number) % COUNT;
-      if (counter + count <= COUNT) { // a range in which the counter wraps around is skipped
-        return SliceId.of(session, 1 + counter);
+      long value = (counter.get(FIRST) + number) % COUNT;
+      if (value + count <= COUNT) { // a range in which the counter wraps around is skipped
+        return SliceId.of(session, 1 + value);
       }
     }
+  }
+
+  private synchronized long issue(int count) {
+    long number = counter.get(ISSUED);
+    counter.set(ISSUED, number + count);
+    return number;
   }
 }

@@ -1,0 +1,142 @@
+package io.curvefs.client.meta;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.FileLockRecord.HandleLock;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * Restores the file locks of earlier workers, with their claims and fences, before anything can
+ * change a file. Sends a request only for a file whose lock change was in flight. Thread-safe.
+ */
+final class InheritedLocks {
+  @GuardedBy("this")
+  private final List<LockClient.LockedFile> files = new ArrayList<>();
+
+  /** Restores the locks. The outcome of every inherited mutation must be final. */
+  synchronized void restore(MetaClient meta) throws ErrorCodeException {
+    Map<InodeId, List<HeldFileLocks>> claimsByFile = new HashMap<>();
+    meta.state().inherited(RecordKind.LOCK_CLAIM).stream()
+        .map(HeldFileLocks::new)
+        .sorted(Comparator.comparingInt(claim -> claim.first().value()))
+        .forEach(
+            claim -> claimsByFile.computeIfAbsent(claim.file(), f -> new ArrayList<>()).add(claim));
+    for (FileLockRecord saved : FileLockRecord.inherit(meta.state())) {
+      List<HeldFileLocks> claims =
+          new ArrayList<>(claimsByFile.getOrDefault(saved.inode(), List.of()));
+      claimsByFile.remove(saved.inode());
+      discardUnused(claims, saved);
+      HandleLock pending = saved.pending();
+      if (pending != null) {
+        resolve(meta, saved, pending, claims);
+        discardUnused(claims, saved);
+      }
+      if (!saved.held().isEmpty()) {
+        meta.mutations().fence(saved.inode(), HeldFileLocks.fenceOf(saved.locks(), claims));
+        claims.forEach(meta.reclaimer()::add);
+        files.add(new LockClient.LockedFile(claims, saved));
+      }
+    }
+    claimsByFile.values().forEach(unused -> unused.forEach(HeldFileLocks::discard));
+  }
+
+  synchronized List<LockClient.LockedFile> take() {
+    List<LockClient.LockedFile> taken = List.copyOf(files);
+    files.clear();
+    return taken;
+  }
+
+  private static void discardUnused(List<HeldFileLocks> claims, FileLockRecord saved) {
+    for (HeldFileLocks claim : List.copyOf(claims)) {
+      if (saved.locks().stream().noneMatch(claim::includes)) {
+        claims.remove(claim);
+        claim.discard();
+      }
+    }
+  }
+
+  /** The locks that the metaservers have for a session on one file. */
+  private record SessionLocks(SessionId session, List<FileLock> locks) {
+    /** Whether they already reflect a change. If they are lost, that holds for any unlock. */
+    boolean reflect(FileLock change) {
+      FileLock own = change.toBuilder().setSession(session.value()).build();
+      return withoutPids(LockList.with(locks, own)).equals(withoutPids(locks));
+    }
+
+    private static Set<FileLock> withoutPids(List<FileLock> locks) {
+      return locks.stream()
+          .map(lock -> lock.toBuilder().clearPid().build())
+          .collect(Collectors.toSet());
+    }
+  }
+
+  /**
+   * Adds a change that was in flight to the record if the metaservers have applied it. The resent
+   * request cannot be relied on for that: it may be interrupted, and older kernels do not resend.
+   */
+  private static void resolve(
+      MetaClient meta, FileLockRecord saved, HandleLock pending, List<HeldFileLocks> claims)
+      throws ErrorCodeException {
+    FileLock change = pending.lock();
+    SessionLocks current = fetch(meta, saved.inode(), claims);
+    if (!current.reflect(change)) {
+      saved.save(saved.held(), null);
+      return;
+    }
+    List<FileLock> before = saved.locks();
+    int claim =
+        before.stream()
+            .filter(lock -> haveSameOwner(lock, change))
+            .map(FileLock::getSession)
+            .findAny()
+            .orElseGet(
+                () -> liveClaim(meta, saved.inode(), current.session, claims).first().value());
+    List<HandleLock> after = new ArrayList<>();
+    for (FileLock lock : LockList.with(before, change.toBuilder().setSession(claim).build())) {
+      after.add(
+          haveSameOwner(lock, change)
+              ? new HandleLock(lock, pending.handle())
+              : saved.held().get(before.indexOf(lock)));
+    }
+    saved.save(after, null);
+  }
+
+  private static boolean haveSameOwner(FileLock one, FileLock other) {
+    return one.getOwner() == other.getOwner() && one.getFlock() == other.getFlock();
+  }
+
+  private static HeldFileLocks liveClaim(
+      MetaClient meta, InodeId file, SessionId session, List<HeldFileLocks> claims) {
+    if (claims.isEmpty() || claims.get(claims.size() - 1).isLost()) {
+      claims.add(new HeldFileLocks(meta.state(), file, session));
+    }
+    return claims.get(claims.size() - 1);
+  }
+
+  /** Fetches the current session's locks, after it has reclaimed those of an expired one. */
+  private static SessionLocks fetch(MetaClient meta, InodeId file, List<HeldFileLocks> claims)
+      throws ErrorCodeException {
+    while (true) {
+      SessionId session = meta.session();
+      for (HeldFileLocks claim : claims) {
+        meta.mutations().holds(claim, meta.mutations().deadline());
+      }
+      List<FileLock> all = meta.locksOf(file);
+      if (meta.space().isCurrent(session)) {
+        return new SessionLocks(
+            session, all.stream().filter(lock -> lock.getSession() == session.value()).toList());
+      }
+    }
+  }
+}
