@@ -63,8 +63,9 @@ class SupervisorTest {
     return cluster.addresses() + "/" + other.fileSystem();
   }
 
-  /** Runs mount.curvefs again for a mount, with variables in its environment. */
+  /** Runs mount.curvefs for a mount, with variables in its environment. */
   private Shell.Result launch(Mount mount, String variables, String arguments) {
+    Shell.run("mkdir", "-p", mount.root()).ok();
     return Shell.tryBash(
         directory,
         "%s %s %s %s -o cache_size=0,log_file=log %s"
