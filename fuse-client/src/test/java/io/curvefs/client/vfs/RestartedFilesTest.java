@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
@@ -24,12 +25,15 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SpaceCheck;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -54,6 +58,7 @@ class RestartedFilesTest {
   private FaultyObjectStore objects;
   private boolean isStoreDown;
   private Vfs vfs;
+  private MetaClient meta;
   private FileIoProvider data;
   private Closeable worker;
   private long handle;
@@ -98,12 +103,14 @@ class RestartedFilesTest {
     if (storage == Storage.VOLUME) {
       LocalVolumeMount mount = new LocalVolumeMount(cluster, fileSystem, device -> device, state);
       vfs = mount.vfs;
+      meta = mount.meta;
       data = mount.contents;
       worker = mount::crash;
     } else {
       LossySegments journal = storage == Storage.WRITEBACK ? segments : null;
       LocalMount mount = new LocalMount(cluster, fileSystem, this::faulty, journal, state);
       vfs = mount.vfs;
+      meta = mount.meta;
       data = mount.data;
       worker = mount::crash;
     }
@@ -126,6 +133,7 @@ class RestartedFilesTest {
 
   private void restart(MountState left) throws IOException {
     segments = segments.copy();
+    meta.detach();
     worker.close();
     start(left);
   }
@@ -310,6 +318,35 @@ class RestartedFilesTest {
     assertThat(vfs.appendOffset(handle, PART)).isEqualTo(2 * PART);
     close(handle);
     assertHasParts(2);
+  }
+
+  /** Awaits a condition that is expensive to evaluate. */
+  private static void awaitSlowly(Callable<Boolean> condition) throws Exception {
+    while (!condition.call()) {
+      TimeUnit.MILLISECONDS.sleep(100);
+    }
+  }
+
+  private long reservedBlocks() throws IOException {
+    return cluster.checkSpace(fileSystem).stream().mapToLong(SpaceCheck::getReserved).sum();
+  }
+
+  @Test
+  void the_blocks_of_a_dead_worker_are_returned_and_those_of_its_successor_are_not()
+      throws Exception {
+    mount(Storage.VOLUME);
+    writePart(handle, 0);
+    assertThat(reservedBlocks()).isPositive();
+    crash();
+
+    ByteBuffer content = random(2, 9 << 20); // most of it goes to reserved blocks at once
+    long writer = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    vfs.write(writer, 0, content.duplicate());
+    awaitSlowly(() -> vfs.state().afterCrash().inherited(RecordKind.BLOCKS_TO_RETURN).isEmpty());
+    close(writer);
+    assertThat(read(vfs, file, 0, content.capacity())).isEqualTo(content);
+
+    awaitSlowly(() -> reservedBlocks() == 0); // an idle worker returns its own spare blocks
   }
 
   @Test

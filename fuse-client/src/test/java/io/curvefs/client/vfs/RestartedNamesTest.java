@@ -40,6 +40,7 @@ class RestartedNamesTest extends OnLocalMount {
   private static final int THREAD = 100;
 
   private void restart(MountState left) throws IOException {
+    mount.meta.detach();
     mount.crash();
     mount = new LocalMount(cluster, fileSystem, store -> store, null, left);
     vfs = mount.vfs;

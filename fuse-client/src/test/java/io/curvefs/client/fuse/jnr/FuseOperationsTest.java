@@ -181,6 +181,7 @@ class FuseOperationsTest {
   /** Replaces the mount by the successor that a crash at this moment would have. */
   private void restart() throws IOException {
     MountState left = mount.vfs.state().afterCrash();
+    mount.meta.detach();
     mount.crash();
     mount = new LocalMount(cluster, "fs", store -> store, null, left);
     wire();
