@@ -202,12 +202,13 @@ class CloneTest {
         before=$(count)
         %1$s clone --threads 1 %2$s/kill/src %2$s/kill/dst &
         until [ "$(count)" != "$before" ] || ! kill -0 $!; do :; done
-        kill -9 %3$d; wait $!
+        kill -9 %3$d %4$d; wait $!
         """;
     Shell.Result cut =
         Shell.tryBash(
             Path.of("/"),
-            script.formatted(Checkout.CURVEFS, killed.root(), killed.supervisor().pid()));
+            script.formatted(
+                Checkout.CURVEFS, killed.root(), killed.supervisor().pid(), killed.pid()));
     Shell.run("umount", "-l", killed.root()).ok();
     assertThat(cut.exit()).isOne();
     assertThat(cut.err()).contains("kill/dst is incomplete");
