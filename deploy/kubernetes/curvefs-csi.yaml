@@ -71,15 +71,15 @@ subjects:
 
 ---
 # Source: curvefs-csi/templates/mounter.yaml
-# The mount processes of a node run in this pod and stop with it. It is therefore never replaced automatically: it has no probe, and
-# is upgraded only when it is deleted. Drain the node first.
+# The mount processes of a node run in this pod. In a rollout, the new pod takes them over and only then becomes ready.
+# Deleting a pod that has no successor ends its mounts, so it has no liveness probe.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: curvefs-mounter
   namespace: curvefs
 spec:
-  updateStrategy: {type: OnDelete}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector:
     matchLabels:
       app.kubernetes.io/name: curvefs-csi
@@ -106,8 +106,12 @@ spec:
           command: [curvefs-mounter]
           args:
             - --endpoint=/csi/mounter.sock
+            - --handover-dir=/run/curvefs-csi
+            - --ready-file=/tmp/ready
             - --name=csi.curvefs.io
             - --meta=METASERVERS
+          # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
+          readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
           resources: {"requests":{"cpu":"100m","memory":"1Gi"}}
           securityContext: {privileged: true}
           volumeMounts:
@@ -115,11 +119,13 @@ spec:
             - {name: kubelet, mountPath: "/var/lib/kubelet", mountPropagation: Bidirectional}
             - {name: cache, mountPath: /var/cache/curvefs}
             - {name: state, mountPath: /var/lib/curvefs-csi}
+            - {name: handover, mountPath: /run/curvefs-csi}
       volumes:
         - {name: sockets, hostPath: {path: "/var/lib/kubelet/plugins/csi.curvefs.io", type: DirectoryOrCreate}}
         - {name: kubelet, hostPath: {path: "/var/lib/kubelet", type: Directory}}
         - {name: cache, hostPath: {path: "/var/cache/curvefs", type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: "/var/lib/curvefs-csi", type: DirectoryOrCreate}}
+        - {name: handover, hostPath: {path: "/run/csi.curvefs.io", type: DirectoryOrCreate}}
 
 ---
 # Source: curvefs-csi/templates/node.yaml

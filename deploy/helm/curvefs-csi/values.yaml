@@ -39,6 +39,8 @@ mounter:
   # Host directories: the disk cache shared by all mounts, and their logs and write-back journals.
   cacheDir: /var/cache/curvefs
   stateDir: /var/lib/curvefs-csi
+  # A host directory on a tmpfs. Its subdirectory driverName holds the mounts' tokens for the next mounter.
+  runDir: /run
   # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
   # Covers all mounts on the node, up to 1 GiB each plus memory_budget. With a memory limit, the kernel may kill all of them at once.

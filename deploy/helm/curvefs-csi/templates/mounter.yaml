@@ -1,12 +1,12 @@
-# The mount processes of a node run in this pod and stop with it. It is therefore never replaced automatically: it has no probe, and
-# is upgraded only when it is deleted. Drain the node first.
+# The mount processes of a node run in this pod. In a rollout, the new pod takes them over and only then becomes ready.
+# Deleting a pod that has no successor ends its mounts, so it has no liveness probe.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ .Release.Name }}-mounter
   namespace: {{ .Release.Namespace }}
 spec:
-  updateStrategy: {type: OnDelete}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector:
     matchLabels:
       {{- include "curvefs.labels" (list . "mounter") | nindent 6 }}
@@ -28,11 +28,15 @@ spec:
           command: [curvefs-mounter]
           args:
             - --endpoint=/csi/mounter.sock
+            - --handover-dir=/run/curvefs-csi
+            - --ready-file=/tmp/ready
             {{- include "curvefs.arguments" . | nindent 12 }}
             {{- range .Values.mounter.mountOptions }}
             - -o
             - {{ quote . }}
             {{- end }}
+          # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
+          readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
           resources: {{ toJson .Values.mounter.resources }}
           securityContext: {privileged: true}
           volumeMounts:
@@ -40,8 +44,10 @@ spec:
             - {name: kubelet, mountPath: {{ .Values.kubeletDir | quote }}, mountPropagation: Bidirectional}
             - {name: cache, mountPath: /var/cache/curvefs}
             - {name: state, mountPath: /var/lib/curvefs-csi}
+            - {name: handover, mountPath: /run/curvefs-csi}
       volumes:
         - {name: sockets, hostPath: {path: {{ include "curvefs.sockets" . | quote }}, type: DirectoryOrCreate}}
         - {name: kubelet, hostPath: {path: {{ .Values.kubeletDir | quote }}, type: Directory}}
         - {name: cache, hostPath: {path: {{ .Values.mounter.cacheDir | quote }}, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: {{ .Values.mounter.stateDir | quote }}, type: DirectoryOrCreate}}
+        - {name: handover, hostPath: {path: "{{ .Values.mounter.runDir | default "/run" }}/{{ .Values.driverName }}", type: DirectoryOrCreate}}

@@ -83,6 +83,20 @@ public final class CsiCommand extends MetaServerRequestCommand {
   private Path state;
 
   @Option(
+      names = "--handover-dir",
+      paramLabel = "DIR",
+      description =
+          "For the role mounter: a directory on a tmpfs that all mounters of the node share. A new"
+              + " mounter then takes over the running mounts from the old one.")
+  private @Nullable Path handoverDirectory;
+
+  @Option(
+      names = "--ready-file",
+      paramLabel = "FILE",
+      description = "With --handover-dir: a file to create once all mounts have been taken over.")
+  private @Nullable Path readyFile;
+
+  @Option(
       names = "-o",
       paramLabel = "OPT[,OPT=VALUE...]",
       description =
@@ -95,6 +109,11 @@ public final class CsiCommand extends MetaServerRequestCommand {
   @Override
   public Integer call() throws IOException, InterruptedException {
     Path socket = socket("--endpoint", endpoint);
+    checkOptions();
+    if (handoverDirectory != null) {
+      runReplaceable(socket, CsiHandoverDirectory.open(handoverDirectory.toAbsolutePath()));
+      return 0;
+    }
     List<ServerServiceDefinition> services = services();
     CsiServer.warmUp();
     CsiServer server = new CsiServer(socket, services);
@@ -104,7 +123,17 @@ public final class CsiCommand extends MetaServerRequestCommand {
     return 0;
   }
 
-  private List<ServerServiceDefinition> services() {
+  private void runReplaceable(Path socket, CsiHandoverDirectory handover)
+      throws IOException, InterruptedException {
+    LocalCsiVolumeStager stager = localStager(handover);
+    List<ServerServiceDefinition> services = List.of(identity(), CsiNodeService.ofMounter(stager));
+    CsiServer.warmUp();
+    ReplaceableMounter replaceable = new ReplaceableMounter(handover, stager, readyFile);
+    Runtime.getRuntime().addShutdownHook(new Thread(replaceable::stop, "stop"));
+    replaceable.run(socket, services);
+  }
+
+  private void checkOptions() {
     metaservers(); // a wrong address fails now rather than in each call
     if (!options.isEmpty() && (mounter != null || role == CsiRole.CONTROLLER)) {
       throw new IllegalArgumentException(
@@ -113,13 +142,25 @@ public final class CsiCommand extends MetaServerRequestCommand {
     if (mounter != null && (role == CsiRole.CONTROLLER || role == CsiRole.MOUNTER)) {
       throw new IllegalArgumentException("option --mounter is for the roles node and all");
     }
-    ServerServiceDefinition identity =
-        CsiIdentityService.of(name, command.version()[0].replaceFirst("^curvefs ", ""));
+    if (handoverDirectory != null && role != CsiRole.MOUNTER) {
+      throw new IllegalArgumentException("option --handover-dir is for the role mounter");
+    }
+    if (readyFile != null && handoverDirectory == null) {
+      throw new IllegalArgumentException("option --ready-file needs --handover-dir");
+    }
+  }
+
+  private ServerServiceDefinition identity() {
+    return CsiIdentityService.of(name, command.version()[0].replaceFirst("^curvefs ", ""));
+  }
+
+  private List<ServerServiceDefinition> services() {
+    ServerServiceDefinition identity = identity();
     return switch (role) {
       case ALL -> List.of(identity, CsiControllerService.of(this::session), node());
       case CONTROLLER -> List.of(identity, CsiControllerService.of(this::session));
       case NODE -> List.of(identity, node());
-      case MOUNTER -> List.of(identity, CsiNodeService.ofMounter(localStager()));
+      case MOUNTER -> List.of(identity, CsiNodeService.ofMounter(localStager(null)));
     };
   }
 
@@ -130,17 +171,17 @@ public final class CsiCommand extends MetaServerRequestCommand {
     return CsiNodeService.of(
         nodeId,
         mounter == null
-            ? localStager()
+            ? localStager(null)
             : new ForwardingCsiVolumeStager(socket("--mounter", mounter)));
   }
 
-  private CsiMountProcessLauncher localStager() {
+  private LocalCsiVolumeStager localStager(@Nullable CsiHandoverDirectory handover) {
     Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
     Path tokenFile =
         tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
     return new LocalCsiVolumeStager(
         new LocalCsiVolumeStager.StagerSettings(
-            metaservers(), commands, state.toAbsolutePath(), options, tokenFile),
+            metaservers(), commands, state.toAbsolutePath(), options, tokenFile, handover),
         this::session);
   }
 

@@ -4,7 +4,10 @@ import io.curvefs.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
 import java.io.IOException;
 
-/** Starts and stops the mount processes of a node. They live as long as the stager's container. */
+/**
+ * Starts and stops the mount processes of a node. They end with the stager's container, unless
+ * another mounter has taken them over.
+ */
 public interface CsiMountProcessLauncher {
   /**
    * Mounts a volume at its staging path, replacing a dead mount. Thread-safe. Idempotent. A failure

@@ -1,6 +1,7 @@
 package io.curvefs.csi;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.localcluster.DirectoryTrees;
@@ -15,7 +16,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -56,13 +56,15 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
    * @param options default mount options, which a volume can override
    * @param tokenFile used for calls without a token; if null, mounts use their default token
    *     locations
+   * @param handover null if no other mounter will take over the mounts
    */
   public record StagerSettings(
       List<HostPort> metaservers,
       Path commands,
       Path state,
       List<String> options,
-      @Nullable Path tokenFile) {
+      @Nullable Path tokenFile,
+      @Nullable CsiHandoverDirectory handover) {
     public StagerSettings {
       options = CsiVolumeAccess.split(options);
       for (String option : options) {
@@ -85,14 +87,14 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
 
   @Override
   public void stage(NodeStageVolumeRequest request) throws IOException {
-    Path staging = NodeMounts.path(request.getStagingTargetPath(), "staging_target_path");
+    Path staging = NodeMounts.stagingPath(request);
     CsiVolumeAccess access = CsiVolumeAccess.of(request.getVolumeCapability());
     CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
-    locks.run(staging, () -> stage(handle, staging, access, request.getSecretsMap()));
+    locks.run(staging, () -> stage(handle, staging, access, request));
   }
 
   private void stage(
-      CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, Map<String, String> secrets)
+      CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, NodeStageVolumeRequest request)
       throws IOException {
     String wanted = handle + "\n" + (access.readOnly() ? "ro" : "rw") + "\n";
     MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.ALREADY_EXISTS);
@@ -107,7 +109,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
       }
       return;
     }
-    try (CsiVolumeDirectory directory = new CsiVolumeDirectory(sessions, handle, secrets)) {
+    try (CsiVolumeDirectory directory = new CsiVolumeDirectory(sessions, handle, request.getSecretsMap())) {
       directory.require(); // fails with a status code, where the mount would only print a message
     }
     if (mounted != null) {
@@ -125,12 +127,40 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
     }
     Files.createDirectories(settings.state().resolve("staged"));
     Files.writeString(stagingRecordPath(staging), wanted);
-    mount(handle, staging, access, CsiSessionFactory.token(secrets));
+    if (settings.handover() != null) {
+      settings.handover().save(staging, request);
+    }
+    logWarnings(handle, NodeCommandRunner.run(mountCommand(request), TIMEOUT));
     log.info("{} is staged at {}", handle, staging);
   }
 
-  private void mount(CsiVolumeHandle handle, Path staging, CsiVolumeAccess access, String token)
-      throws IOException {
+  /**
+   * Moves a volume's mount into this container, with this version and this stager's options. Does
+   * nothing if the mount is here already, dead or gone. After a failure it continues where it was.
+   */
+  void takeOver(NodeStageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.stagingPath(request);
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    if (NodeMounts.runsHere(staging)) {
+      return; // without waiting for a call that holds the lock
+    }
+    locks.run(
+        staging,
+        () -> {
+          MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
+          if (mounted != null && !NodeMounts.runsHere(staging) && !NodeMounts.isDead(mounted)) {
+            ProcessBuilder mount = mountCommand(request);
+            mount.command().add("--take-over");
+            logWarnings(handle, NodeCommandRunner.run(mount, TIMEOUT));
+            log.info("took over the mount of {} at {}", handle, staging);
+          }
+        });
+  }
+
+  private ProcessBuilder mountCommand(NodeStageVolumeRequest request) throws IOException {
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    CsiVolumeAccess access = CsiVolumeAccess.of(request.getVolumeCapability());
+    String token = CsiSessionFactory.token(request.getSecretsMap());
     List<String> options = new ArrayList<>();
     options.add("subdir=" + handle.path());
     options.add("log_file=" + logs(handle).resolve("mount.log"));
@@ -143,12 +173,15 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
         NodeCommandRunner.command(
             settings.commands().resolve("mount.curvefs"),
             new MountSourceAddress(settings.metaservers(), handle.fileSystem()).display(),
-            staging,
+            NodeMounts.stagingPath(request),
             "-o",
             String.join(",", options));
     if (!token.isEmpty()) {
       // command-line arguments are visible to all users
       mount.environment().put(TokenSource.VARIABLE, token);
+    }
+    if (settings.handover() != null) {
+      mount.environment().put("CURVEFS_HANDOVER_DIR", settings.handover().path().toString());
     }
     // Remove the JIT flag that bin/curvefs prepended for this process: it would slow the mount
     // down.
@@ -157,7 +190,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
         .computeIfPresent(
             "CURVEFS_JAVA_FLAGS",
             (name, flags) -> flags.replaceFirst("^-XX:TieredStopAtLevel=1 ", ""));
-    logWarnings(handle, NodeCommandRunner.run(mount, TIMEOUT));
+    return mount;
   }
 
   @Override
@@ -176,6 +209,8 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
     if (mounted != null && NodeMounts.isDead(mounted)) {
       NodeMounts.detach(mounted);
       log.warn("the mount of {} was dead; its log is in {}", handle, logs(handle));
+    } else if (mounted != null && settings.handover() != null && !NodeMounts.runsHere(staging)) {
+      unmountInOtherContainer(handle, mounted);
     } else if (mounted != null) {
       logWarnings(
           handle,
@@ -184,10 +219,27 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
               TIMEOUT));
       DirectoryTrees.remove(logs(handle));
     }
+    if (settings.handover() != null) {
+      settings.handover().remove(staging);
+    }
     if (Files.deleteIfExists(stagingRecordPath(staging))) {
       warnOfJournal(handle);
       log.info("{} is unstaged from {}", handle, staging);
     }
+  }
+
+  /** Replaces {@code curvefs umount}, which cannot wait for a process that it does not see. */
+  private static void unmountInOtherContainer(CsiVolumeHandle handle, MountEntry mounted)
+      throws IOException {
+    if (MountControlClient.containing(mounted.point())
+        .backlog()
+        .filter(journal -> journal.bytes() > 0)
+        .isPresent()) {
+      throw new CsiException(
+          Status.Code.ABORTED,
+          "the write-back journal of " + handle + " is still being uploaded: try again later");
+    }
+    NodeCommandRunner.run("umount", "-i", "-c", mounted.point());
   }
 
   private void warnOfJournal(CsiVolumeHandle handle) throws IOException {

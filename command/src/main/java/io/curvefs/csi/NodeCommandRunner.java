@@ -61,6 +61,6 @@ final class NodeCommandRunner {
   }
 
   static ProcessBuilder command(Object... words) {
-    return new ProcessBuilder(Stream.of(words).map(Object::toString).toList());
+    return new ProcessBuilder(Stream.of(words).map(Object::toString).toArray(String[]::new));
   }
 }

@@ -2,11 +2,16 @@ package io.curvefs.csi;
 
 import io.curvefs.client.mount.DeadMountException;
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.proto.Csi.NodeStageVolumeRequest;
 import io.grpc.Status;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +26,33 @@ final class NodeMounts {
       throw CsiException.invalid(field + " must be an absolute path");
     }
     return Path.of(text).normalize();
+  }
+
+  static Path stagingPath(NodeStageVolumeRequest request) throws CsiException {
+    return path(request.getStagingTargetPath(), "staging_target_path");
+  }
+
+  /**
+   * Returns whether this container has the supervisor or the worker of the mount at a staging path.
+   */
+  static boolean runsHere(Path staging) {
+    return ProcessHandle.allProcesses()
+        .anyMatch(
+            process -> {
+              List<String> words = commandLine(process);
+              return words.contains(FileNameCodec.of(staging))
+                  && (MountSupervisor.isSupervisor(process)
+                      || words.containsAll(List.of(CurvefsHome.MAIN_CLASS, "mount")));
+            });
+  }
+
+  private static List<String> commandLine(ProcessHandle process) {
+    try {
+      Path file = Path.of("/proc", Long.toString(process.pid()), "cmdline");
+      return List.of(FileNameCodec.of(Files.readAllBytes(file)).split("\0"));
+    } catch (IOException e) {
+      return List.of(); // it has exited
+    }
   }
 
   /**

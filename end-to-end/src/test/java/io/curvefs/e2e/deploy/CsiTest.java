@@ -4,8 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.KubeNode;
 import io.curvefs.e2e.fixture.Kubelet;
+import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
@@ -246,10 +248,116 @@ class CsiTest {
   }
 
   private static void killMount(Kubelet.Claim claim) {
-    List<ProcessHandle> mounts = mounter.processes(claim.staging());
-    assertThat(mounts).hasSize(1);
-    mounts.get(0).destroyForcibly();
-    Await.until("the mount's end", SOON, () -> !mounts.get(0).isAlive());
+    Mount.kill(worker(claim));
+  }
+
+  private static ProcessHandle worker(Kubelet.Claim claim) {
+    List<ProcessHandle> workers = mounter.processes(claim.staging());
+    assertThat(workers).hasSize(1);
+    return workers.get(0);
+  }
+
+  /** Starts a pod that reads and writes through open files and new ones, and exits on any error. */
+  private static KubeNode.Container startJob(Path target) throws IOException {
+    String script =
+        """
+        exec 3>> rounds 4< rounds
+        for ((i = 0; ; i++)); do
+          echo $i >&3
+          read -r line <&4; test "$line" = $i
+          mkdir $i; rmdir $i
+          echo round; sleep 0.1
+        done
+        """;
+    return node.startPod(target, "round", script);
+  }
+
+  private static void assertProgress(KubeNode.Container pod) {
+    long rounds = pod.log().lines().count();
+    Await.until(
+        "more rounds", SOON, () -> pod.log().lines().count() > rounds + 2 || !pod.init().isAlive());
+    assertThat(pod.log().lines()).containsOnly("round");
+    assertThat(pod.init().isAlive()).isTrue();
+  }
+
+  @Test
+  void a_pod_keeps_running_while_the_mounter_is_replaced_and_a_worker_crashes() throws IOException {
+    Kubelet.Claim claim = kubelet.stage(create("pvc-8", MIB), "writeback");
+    Path target = kubelet.publish(claim, false);
+    KubeNode.Container writer = startJob(target);
+
+    KubeNode.Container old = mounter;
+    mounter = node.startMounter();
+    Await.until("the new mounter's readiness", SOON, () -> Files.exists(node.readyFile()));
+    assertThat(old.processes(claim.staging())).isEmpty();
+    old.stop();
+    assertProgress(writer);
+    writer.kill();
+
+    // A writer with unflushed data would get an error.
+    KubeNode.Container reader =
+        node.startPod(
+            target,
+            "round",
+            "exec 3< rounds; sync rounds; while cmp rounds /dev/fd/3; do"
+                + " mkdir d; rmdir d; echo round; sleep 0.1; done");
+    ProcessHandle crashed = worker(claim);
+    crashed.destroyForcibly();
+    Mount.awaitEnd(crashed);
+    assertProgress(reader);
+    reader.kill();
+
+    kubelet.release(claim, target);
+    assertThat(node.mounts()).doesNotContainKeys(claim.staging(), target);
+    assertThat(node.run("grep", "-rlF", claim.id(), node.state().resolveSibling("run")).exit())
+        .as("the saved request, with its token, is gone")
+        .isOne();
+  }
+
+  @Test
+  @Tag("long")
+  void a_rollout_that_cannot_take_a_mount_stays_unready_and_can_be_undone() throws IOException {
+    Kubelet.Claim movable = kubelet.stage(create("pvc-9", MIB));
+    Kubelet.Claim fixed = kubelet.stage(create("pvc-10", MIB), "norestart");
+    Kubelet.Claim drained = kubelet.stage(create("pvc-11", MIB), "norestart");
+    Path target = kubelet.publish(movable, false);
+    Path fixedTarget = kubelet.publish(fixed, false);
+    List<KubeNode.Container> pods = List.of(startJob(target), startJob(fixedTarget));
+
+    KubeNode.Container stuck = node.startMounter();
+    Await.until(
+        "one takeover and two failures",
+        SOON,
+        () ->
+            stuck.log().contains("took over the mount of " + movable.id())
+                && stuck.log().contains(fixed.id() + " stays in")
+                && stuck.log().contains(drained.id() + " stays in"));
+    assertThat(stuck.log()).contains("norestart");
+    kubelet.release(drained);
+    Await.until("its exit", SOON, () -> mounter.processes(drained.staging()).isEmpty());
+    assertThat(node.readyFile()).doesNotExist();
+
+    stuck.stop();
+    assertThat(mounter.processes(movable.staging())).hasSize(1);
+    pods.forEach(CsiTest::assertProgress);
+    pods.forEach(KubeNode.Container::kill);
+    kubelet.release(movable, target);
+    kubelet.release(fixed, fixedTarget);
+  }
+
+  @Test
+  void handover_options_are_checked() {
+    List<String> csi =
+        List.of("csi", "--endpoint", "/dev/null/csi", "--meta", SharedCluster.get().addresses());
+    Map.of(
+            List.of("--handover-dir", "/dev/null/run"), "for the role mounter",
+            List.of("--role", "mounter", "--ready-file", "ready"), "needs --handover-dir")
+        .forEach(
+            (options, message) ->
+                assertThat(
+                        InProcessCommand.curvefs(LocalClusterArguments.line(csi, options).toArray())
+                            .oneLineError())
+                    .contains(message));
   }
 
   @Test

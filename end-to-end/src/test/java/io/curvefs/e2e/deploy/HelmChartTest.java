@@ -73,6 +73,19 @@ class HelmChartTest {
   }
 
   @Test
+  void a_new_mounter_starts_beside_the_old_one_and_shares_its_handover_directory() {
+    assertThat(
+            template("--set", "image=i,metaservers={m:1}", "--show-only", "templates/mounter.yaml")
+                .ok()
+                .out())
+        .contains("maxSurge: 1, maxUnavailable: 0")
+        .contains("--ready-file=/tmp/ready", "[test, -e, /tmp/ready]")
+        .contains("--handover-dir=/run/curvefs-csi", "mountPath: /run/curvefs-csi}")
+        .contains("path: \"/run/csi.curvefs.io\"")
+        .doesNotContain("livenessProbe", "hostPID");
+  }
+
+  @Test
   void an_open_cluster_needs_no_secret() {
     assertThat(
             template(
