@@ -393,6 +393,48 @@ def logger(path=f'logs/{HOST}', flags=os.O_APPEND, locked=False):
         yield 0.6
 
 
+def reopening_logger(path, flags):
+    """Alternates between unflushed and flushed data. After an error it tries each call once more, and reopens the file."""
+    while True:
+        with Operation('open', path) as opening:
+            descriptor = os.open(path, os.O_WRONLY | flags)
+            os.lseek(descriptor, 0, os.SEEK_END)
+        if opening.failed:
+            return
+
+        def succeeds(kind, call):
+            with Operation(kind, path) as operation:
+                operation.note(opened=opening.id)
+                call(operation.id)
+            return not operation.failed
+
+        def append():
+            return succeeds('append', lambda number: write_all(descriptor, record(number)))
+
+        def sync():
+            return succeeds('sync', lambda _: os.fsync(descriptor))
+
+        while append() and (RANDOM.random() < 0.5 or sync()):
+            yield 0.2
+        append()
+        sync()
+        succeeds('close', lambda _: os.close(descriptor))
+
+
+def slow_writer():
+    """Writes new files piece by piece, so that most crashes find one half written. The auditor reads them all."""
+    while True:
+        with Operation('publish', path := f'overwrite/slow.{HOST}.{now()}') as operation:
+            data = content(operation.id)
+            with opened(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as descriptor:
+                for start in range(0, len(data), step := len(data) // 4):
+                    write_all(descriptor, data[start:start + step])
+                    if RANDOM.random() < 0.3:
+                        os.fsync(descriptor)
+                    time.sleep(RANDOM.uniform(0, 0.15))
+        yield 0.05
+
+
 def locker(path, lock, flags):
     """Reads a shared log and adds a record under a lock. Reopens it now and then, and after an error."""
     descriptor = None
@@ -474,6 +516,9 @@ def auditor():
     """Reads everything once."""
     for style, host in itertools.product(STYLES, HOSTS):
         read_version(style, host)
+    for name in os.listdir('overwrite'):
+        if name.startswith('slow.'):
+            read_version('overwrite', name)
     for path in LOGS:
         read('read-log', path, describe_log)
     list_directory('claims')
@@ -509,6 +554,10 @@ ROLES = {
     'reader': reader,
     'logger': logger,
     'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),
+    'reopening-logger': lambda: reopening_logger(f'logs/{HOST}', os.O_APPEND),
+    'reopening-positioned-logger': lambda: reopening_logger(f'logs/{HOST}.positioned', 0),
+    'slow-writer': slow_writer,
+    'busy-namer': lambda: (0.02 for _ in namer()),
     'flock': lambda: locker('locks/flock', fcntl.flock, os.O_APPEND),
     'fcntl': lambda: locker('locks/fcntl', fcntl.lockf, 0),
     'namer': namer,

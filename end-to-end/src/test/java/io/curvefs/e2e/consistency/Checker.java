@@ -19,6 +19,7 @@ final class Checker {
             LockCheck.violations(history),
             NameCheck.violations(history),
             TreeCheck.violations(history),
+            RestartCheck.violations(history),
             ErrorCheck.violations(history, hostsWithTimeouts))
         .flatMap(Function.identity())
         .toList();

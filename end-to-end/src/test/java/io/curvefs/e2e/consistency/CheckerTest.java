@@ -178,6 +178,40 @@ class CheckerTest {
   }
 
   @Test
+  void a_restart_may_fail_only_the_writers_that_had_unflushed_data() {
+    String restart = "20 a restart - end=21";
+    String append = "10 a append log end=11 opened=1";
+    String failed = "30 a sync log end=31 opened=1 error=EIO";
+    assertThat(check(append, restart, failed)).isEmpty();
+    assertThat(check(append, "20 b restart - end=21", failed)).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(append, "12 a sync log end=13 opened=1", restart, failed))
+        .containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(append, restart, failed.replace("opened=1", "opened=25")))
+        .containsExactly(UNEXPECTED_ERROR);
+    String publish = "15 a publish rename/a end=25 error=EIO call=";
+    assertThat(check(restart, publish + "os.close(descriptor)")).isEmpty();
+    assertThat(check(restart, publish + "os.rename(a,b)")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(restart, "15 a read rename/a end=25 error=EIO call=os.close(descriptor)"))
+        .containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(restart, "15 a cycle scratch end=25 error=EEXIST"))
+        .containsExactly(UNEXPECTED_ERROR);
+  }
+
+  @Test
+  void after_a_loss_every_call_on_the_descriptor_fails() {
+    String history =
+        """
+        10 a append log end=11 opened=1
+        20 a restart - end=21
+        30 a append log end=31 opened=1 error=EIO
+        """;
+    assertThat(check(history, "40 a close log end=41 opened=1 error=EIO")).isEmpty();
+    assertThat(check(history, "40 a close log end=41 opened=1")).containsExactly(LOST_WRITE);
+    assertThat(check(history, "40 a sync log end=41 opened=35", "50 b read-log log end=51 saw=whole"))
+        .isEmpty();
+  }
+
+  @Test
   void a_reader_that_was_cut_off_may_lose_an_open_file_that_another_host_replaced() {
     String publish = "20 a publish rename/a end=25";
     String read = "10 b read rename/a error=ESTALE " + LATE;

@@ -2,13 +2,21 @@ package io.curvefs.e2e.consistency;
 
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.KubeNode;
+import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.localcluster.CurvefsHome;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 /** A mount and the workers that use it. A kill ends both, and a start brings both back. */
 final class ClientHost implements Node {
+  private static final Duration TIMEOUT = Duration.ofMinutes(3);
+
   private final String name;
   private final Path mountPoint;
   private final Program mount;
@@ -25,6 +33,7 @@ final class ClientHost implements Node {
     List<String> launcher =
         line(
             testbed.launcher(name),
+            "CURVEFS_CRASHES_MAX=1000", // tests kill workers as soon as they serve
             config.ownPidNamespace() ? List.of("unshare", "--pid", "--kill-child") : List.of());
     List<String> options =
         line("cache_dir=" + directory.resolve(name + ".cache"), "mount_wait=120", config.options());
@@ -66,6 +75,37 @@ final class ClientHost implements Node {
       workers.crash(name, killedAt);
       Shell.run("umount", "--lazy", "--no-canonicalize", mountPoint).ok();
     }
+  }
+
+  /** Sends SIGKILL to the mount's worker, serving or still starting. Programs keep running. */
+  void killMountWorker() {
+    Await.until("a worker of " + name, TIMEOUT, () -> mountWorker().isPresent());
+    ProcessHandle worker = mountWorker().orElseThrow();
+    long killedAt = System.nanoTime();
+    worker.destroyForcibly();
+    Mount.awaitEnd(worker);
+    workers.recordFault("restart", name, killedAt);
+  }
+
+  private Optional<ProcessHandle> mountWorker() {
+    return mount
+        .process()
+        .descendants()
+        .filter(process -> KubeNode.arguments(process).contains(CurvefsHome.MAIN_CLASS))
+        .findFirst();
+  }
+
+  /** Returns once the mount has answered a request. */
+  void awaitServing() {
+    Shell.run("timeout", TIMEOUT.toSeconds(), "getfattr", "-n", "curvefs.pid", mountPoint).ok();
+  }
+
+  /** Unmounts, and waits until the mount has uploaded everything and exited. */
+  void unmount() {
+    ProcessHandle process = mount.process();
+    Shell.run("umount", mountPoint).ok();
+    mounted = false;
+    Mount.awaitEnd(process);
   }
 
   @Override

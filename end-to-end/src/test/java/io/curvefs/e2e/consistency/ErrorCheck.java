@@ -16,11 +16,13 @@ final class ErrorCheck {
 
   static Stream<Violation> violations(History history, Set<String> hostsWithTimeouts) {
     List<Operation> crashes = history.successful("crash").toList();
+    List<Operation> restarts = history.successful("restart").toList();
     return history
         .all()
         .filter(one -> !one.succeeded())
         .filter(one -> crashes.stream().noneMatch(crash -> interrupted(crash, one)))
         .filter(one -> !(isEio(one) && hostsWithTimeouts.contains(one.host())))
+        .filter(one -> !RestartCheck.lostUnflushedData(history, restarts, one))
         .filter(one -> !lostLock(history, one) && !lostRemovedFile(history, one))
         .map(one -> new Violation(UNEXPECTED_ERROR, one, one.has("end") ? "failed" : "hung"));
   }

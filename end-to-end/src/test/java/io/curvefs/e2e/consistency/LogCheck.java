@@ -15,7 +15,7 @@ import java.util.stream.Stream;
 /**
  * Append-only files: a read returns only records that were written, each once and in order, and all
  * that were acknowledged before it began. A successful fsync acknowledges every earlier successful
- * write of its process, even if calls between the two failed.
+ * write through its descriptor, even if calls between the two failed.
  */
 final class LogCheck {
   private LogCheck() {}
@@ -53,16 +53,16 @@ final class LogCheck {
   }
 
   private static Stream<Operation> acknowledgedBefore(History history, Operation read) {
-    Map<String, Long> lastSyncByProcess =
+    Map<String, Long> lastSyncs =
         history
             .on(read.key(), "sync")
             .filter(sync -> sync.succeeded() && sync.precedes(read))
-            .collect(toMap(Operation::process, Operation::begin, Math::max));
+            .collect(toMap(Operation::descriptor, Operation::begin, Math::max));
     return Stream.concat(
             history.on(read.key(), "update").filter(update -> update.precedes(read)),
             history
                 .on(read.key(), "append")
-                .filter(one -> one.end() < lastSyncByProcess.getOrDefault(one.process(), 0L)))
+                .filter(one -> one.end() < lastSyncs.getOrDefault(one.descriptor(), 0L)))
         .filter(Operation::succeeded);
   }
 }

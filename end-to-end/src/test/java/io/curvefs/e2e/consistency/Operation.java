@@ -34,6 +34,11 @@ record Operation(long begin, Map<String, String> fields) {
     return text("process");
   }
 
+  /** Identifies the open file that a logger has appended to or synced. */
+  String descriptor() {
+    return process() + "/" + text("opened");
+  }
+
   long end() {
     return has("end") ? number("end") : Long.MAX_VALUE;
   }

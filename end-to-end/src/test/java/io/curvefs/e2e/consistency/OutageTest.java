@@ -41,7 +41,7 @@ class OutageTest {
       assertThat(checksums(run.client(OTHER)))
           .contains("rename/job", "logs/job", "locks/held")
           .isEqualTo(checksums(run.client(JOB)));
-      run.audit();
+      run.audit(ClientHost::kill);
       run.assertConsistent();
       assertThat(run.workers().history().errors()).isEmpty();
       run.markPassed();

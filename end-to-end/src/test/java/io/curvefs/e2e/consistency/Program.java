@@ -42,6 +42,11 @@ final class Program implements Node {
     }
   }
 
+  /** Returns the running process, or the launcher that has forked it. */
+  ProcessHandle process() {
+    return ProcessHandle.of(daemon.pid()).orElseThrow();
+  }
+
   @Override
   public void signal(String name) {
     daemon.signal(name);

@@ -1,11 +1,13 @@
 package io.curvefs.e2e.consistency;
 
+import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static java.util.stream.Collectors.counting;
 import static java.util.stream.Collectors.groupingBy;
 import static java.util.stream.Collectors.toList;
 import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -37,10 +39,14 @@ final class Run implements AutoCloseable {
   private boolean passed;
 
   Run(Testbed testbed, long seed, List<MountConfig> configs) throws IOException {
+    this(testbed, seed, configs, Storage.CHOSEN);
+  }
+
+  Run(Testbed testbed, long seed, List<MountConfig> configs, Storage storage) throws IOException {
     this.testbed = testbed;
     this.seed = seed;
     this.configs = configs;
-    fileSystem = testbed.newFileSystem();
+    fileSystem = testbed.newFileSystem(storage);
     Path histories = Files.createDirectories(testbed.directory().resolve(fileSystem + "/history"));
     workers = new Workers(histories, hosts(), seed);
     Runtime.getRuntime().addShutdownHook(cleanup);
@@ -141,11 +147,16 @@ final class Run implements AutoCloseable {
     assertThat(left).as("seed %d: %s", seed, what).isEmpty();
   }
 
-  /** Reads everything on each mount, kills them all, and reads it again with empty caches. */
-  void audit() {
+  /** Reads everything on each mount, ends them all, and reads it again with empty caches. */
+  void audit(Consumer<ClientHost> end) {
     hosts().forEach(host -> workers.run(client(host), "auditor"));
-    killClients();
+    clients.values().forEach(end);
     workers.run(mount(MountConfig.of("auditor")), "auditor");
+  }
+
+  /** Fails the test unless fsck finds the file system consistent. */
+  void fsck(List<String> options) {
+    report(testbed.curvefs(line("fsck", fileSystem, options)).ok().out().strip());
   }
 
   private List<Violation> violations(History history) {

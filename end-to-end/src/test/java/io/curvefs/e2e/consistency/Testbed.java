@@ -17,7 +17,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Three metaservers and an object store, each on its own host of a network. */
+/** Metaservers and an object store, each on its own host of a network. */
 final class Testbed implements AutoCloseable {
   static final List<String> METASERVERS = List.of("meta1", "meta2", "meta3");
   static final String STORE = "store";
@@ -25,6 +25,7 @@ final class Testbed implements AutoCloseable {
       LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 
   private final Network network;
+  private final List<String> metaservers;
   private final Path directory;
   private final Map<String, Node> servers = new LinkedHashMap<>();
   private int fileSystems;
@@ -32,10 +33,18 @@ final class Testbed implements AutoCloseable {
 
   /** Starts the servers. The testbed owns the network. */
   Testbed(Network network) throws IOException {
+    this(network, METASERVERS);
+  }
+
+  /**
+   * @param metaservers the first of {@link #METASERVERS}; one is enough if only mounts fail
+   */
+  Testbed(Network network, List<String> metaservers) throws IOException {
     this.network = network;
+    this.metaservers = metaservers;
     directory = Files.createTempDirectory("curvefs-consistency");
     try {
-      METASERVERS.forEach(host -> servers.put(host, metaserver(host)));
+      metaservers.forEach(host -> servers.put(host, metaserver(host)));
       servers.put(STORE, store());
       servers.values().forEach(Node::start);
     } catch (RuntimeException | AssertionError e) {
@@ -50,7 +59,7 @@ final class Testbed implements AutoCloseable {
 
   private Node metaserver(String host) {
     String peers =
-        METASERVERS.stream().map(one -> id(one) + "=" + network.address(one)).collect(joining(","));
+        metaservers.stream().map(one -> id(one) + "=" + network.address(one)).collect(joining(","));
     List<String> arguments =
         line(
             List.of("metaserver", "--id", id(host), "--listen", network.address(host)),
@@ -77,15 +86,15 @@ final class Testbed implements AutoCloseable {
   }
 
   String metaserverAddresses() {
-    return METASERVERS.stream().map(network::address).collect(joining(","));
+    return metaservers.stream().map(network::address).collect(joining(","));
   }
 
-  /** Creates a file system on the storage chosen for the test run, and returns its name. */
-  String newFileSystem() {
+  /** Creates a file system and returns its name. */
+  String newFileSystem(Storage kind) {
     fileSystems++;
     String name = "fs" + fileSystems;
     List<String> storage =
-        switch (Storage.CHOSEN) {
+        switch (kind) {
           case BUCKET ->
               line(
                   List.of("--bucket", Cluster.BUCKET),
@@ -93,9 +102,14 @@ final class Testbed implements AutoCloseable {
                   KEYS);
           case VOLUME -> line("--volume", Cluster.uri(newVolume(name)));
         };
-    List<String> create = line("fs", "create", name, "--meta", metaserverAddresses(), storage);
-    Shell.run(line(launcher(STORE), Checkout.CURVEFS, create).toArray()).ok();
+    curvefs(line("fs", "create", name, storage)).ok();
     return name;
+  }
+
+  /** Runs a command that connects to the metaservers. */
+  Shell.Result curvefs(List<String> command) {
+    return Shell.run(
+        line(launcher(STORE), Checkout.CURVEFS, command, "--meta", metaserverAddresses()).toArray());
   }
 
   private Path newVolume(String fileSystem) {

@@ -102,7 +102,12 @@ final class Workers {
         EXIT_TIMEOUT,
         () -> victims.stream().noneMatch(worker -> worker.process.isAlive()));
     running.removeAll(victims);
-    String line = killedAt + "\ttype=crash\thost=" + host + "\tend=" + System.nanoTime() + "\n";
+    recordFault("crash", host, killedAt);
+  }
+
+  /** Adds a fault that has ended now to the history. */
+  void recordFault(String type, String host, long begin) {
+    String line = begin + "\ttype=" + type + "\thost=" + host + "\tend=" + System.nanoTime() + "\n";
     try {
       Files.writeString(directory.resolve("crashes"), line, CREATE, APPEND);
     } catch (IOException e) {

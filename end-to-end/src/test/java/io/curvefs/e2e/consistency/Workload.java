@@ -76,6 +76,6 @@ final class Workload {
     }
     run.awaitProgress(MINIMUMS);
     run.workers().stop();
-    run.audit();
+    run.audit(ClientHost::kill);
   }
 }
