@@ -109,7 +109,8 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
       }
       return;
     }
-    try (CsiVolumeDirectory directory = new CsiVolumeDirectory(sessions, handle, request.getSecretsMap())) {
+    try (CsiVolumeDirectory directory =
+        new CsiVolumeDirectory(sessions, handle, request.getSecretsMap())) {
       directory.require(); // fails with a status code, where the mount would only print a message
     }
     if (mounted != null) {

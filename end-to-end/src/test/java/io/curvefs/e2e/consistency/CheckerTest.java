@@ -207,7 +207,8 @@ class CheckerTest {
         """;
     assertThat(check(history, "40 a close log end=41 opened=1 error=EIO")).isEmpty();
     assertThat(check(history, "40 a close log end=41 opened=1")).containsExactly(LOST_WRITE);
-    assertThat(check(history, "40 a sync log end=41 opened=35", "50 b read-log log end=51 saw=whole"))
+    assertThat(
+            check(history, "40 a sync log end=41 opened=35", "50 b read-log log end=51 saw=whole"))
         .isEmpty();
   }
 

@@ -109,7 +109,8 @@ final class Testbed implements AutoCloseable {
   /** Runs a command that connects to the metaservers. */
   Shell.Result curvefs(List<String> command) {
     return Shell.run(
-        line(launcher(STORE), Checkout.CURVEFS, command, "--meta", metaserverAddresses()).toArray());
+        line(launcher(STORE), Checkout.CURVEFS, command, "--meta", metaserverAddresses())
+            .toArray());
   }
 
   private Path newVolume(String fileSystem) {
