@@ -18,7 +18,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What the kernel has cached or opened for one worker, when the next one serves. */
+/** The kernel's caches and open files when a worker is replaced. */
 @Timeout(300)
 class RestartedKernelCacheTest {
   private static final Duration SOON = Duration.ofSeconds(60);
@@ -69,6 +69,39 @@ class RestartedKernelCacheTest {
       assertThat(first).hasContent("a shard");
     }
     reader.unmount();
+  }
+
+  @OnBuckets("volumes have no warmups")
+  @Test
+  void a_listing_dirty_data_and_a_warmup_continue_after_an_upgrade_and_a_crash()
+      throws IOException {
+    Files.write(writer.path("large"), new byte[32 << 20]);
+    Mount mount = SharedCluster.get().mount(writer.fileSystem());
+    InProcessCommand.curvefs(
+            "warmup", "add", mount.path("large"), "-d", "--bandwidth=1K", "--threads=1")
+        .ok();
+    try (Python program = new Python("import itertools, os\n")) {
+      program.run("os.mkdir('%s'); os.chdir('%1$s')".formatted(mount.path("many")));
+      // Long names, so that one getdents(2) returns about 130 of them
+      program.run("for i in range(400): os.mknod('%0220d' % i)");
+      program.run("listing = os.scandir('.')");
+      program.run("remove = lambda n: len([os.unlink(e) for e in itertools.islice(listing, n)])");
+      program.run("log = os.open('../log', os.O_WRONLY | os.O_CREAT | os.O_APPEND)");
+      assertThat(program.ask("remove(100), os.write(log, b'a')")).isEqualTo("(100, 1)");
+
+      mount.upgrade().ok();
+      assertThat(program.ask("remove(100), os.write(log, b'b')")).isEqualTo("(100, 1)");
+      program.run("os.fsync(log)");
+
+      crash(mount);
+      assertThat(program.ask("remove(999), os.write(log, b'c')")).isEqualTo("(200, 1)");
+      program.run("os.close(log)");
+    }
+    assertThat(writer.path("log")).hasContent("abc");
+    assertThat(writer.path("many")).isEmptyDirectory();
+    Await.until("the resumed job", SOON, () -> mount.counted("curvefs.warmup.jobs") == 1);
+    InProcessCommand.curvefs("warmup", "cancel", "1", "--mount", mount.root()).ok();
+    mount.unmount();
   }
 
   @Test
