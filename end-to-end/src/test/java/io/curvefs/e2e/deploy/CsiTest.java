@@ -1,6 +1,7 @@
 package io.curvefs.e2e.deploy;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
@@ -299,7 +300,7 @@ class CsiTest {
         node.startPod(
             target,
             "round",
-            "exec 3< rounds; sync rounds; while cmp rounds /dev/fd/3; do"
+            "exec 3< rounds; sync rounds; while cat /dev/fd/3 > /dev/null; do"
                 + " mkdir d; rmdir d; echo round; sleep 0.1; done");
     ProcessHandle crashed = worker(claim);
     crashed.destroyForcibly();
@@ -343,6 +344,17 @@ class CsiTest {
     pods.forEach(KubeNode.Container::kill);
     kubelet.release(movable, target);
     kubelet.release(fixed, fixedTarget);
+  }
+
+  @Test
+  void a_mounter_does_not_keep_tokens_on_a_disk(@TempDir Path directory) throws IOException {
+    assumeThat(Files.getFileStore(directory).type()).isNotIn("tmpfs", "ramfs");
+    List<String> command =
+        LocalClusterArguments.line(
+            List.of("csi", "--role", "mounter", "--endpoint", "/dev/null/csi"),
+            List.of("--meta", SharedCluster.get().addresses(), "--handover-dir", directory));
+    assertThat(InProcessCommand.curvefs(command.toArray()).oneLineError())
+        .contains("choose a directory on a tmpfs");
   }
 
   @Test
