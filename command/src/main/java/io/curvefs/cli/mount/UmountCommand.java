@@ -342,6 +342,14 @@ public final class UmountCommand implements Callable<Integer> {
     }
   }
 
+  /** A supervisor keeps waiting for a worker that has exited but has threads in a hung disk. */
+  private static boolean hasExitedWorker(ProcessHandle process) {
+    return process
+        .children()
+        .anyMatch(
+            child -> MountSupervisor.of(child).isPresent() && MountProcessFinder.hasExited(child));
+  }
+
   private static void await(MountTable.MountEntry mounted, ProcessHandle process, int secondsMax)
       throws IOException, InterruptedException, ExecutionException {
     CompletableFuture<ProcessHandle> end = process.onExit();
@@ -350,7 +358,7 @@ public final class UmountCommand implements Callable<Integer> {
         end.get(Math.min(NOTICE_SECONDS, secondsMax - waited), TimeUnit.SECONDS);
         return;
       } catch (TimeoutException e) {
-        if (MountProcessFinder.hasExited(process)) {
+        if (MountProcessFinder.hasExited(process) || hasExitedWorker(process)) {
           return;
         }
         MountTable.RemainingMount other = MountTable.elsewhere(mounted).orElse(null);
