@@ -146,6 +146,7 @@ public final class MetadataSnapshot implements AutoCloseable {
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())
             .setTime(WallClock.SYSTEM.now())
+            .setFormatVersion(routing.getFormatVersion())
             .setImports(
                 client.fileSystems("", RPC_TIMEOUT).stream()
                     .anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))

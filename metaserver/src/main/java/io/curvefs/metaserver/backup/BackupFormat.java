@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.backup;
 
+import io.curvefs.metaserver.coordinator.FormatVersionGate;
+import io.curvefs.proto.BackupHeader;
 import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -17,6 +19,9 @@ final class BackupFormat {
    */
   static final int VERSION_IMPORTS = 2;
 
+  /** The same layout, for a cluster with format version 6. */
+  static final int VERSION_MAX = 3;
+
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
 
@@ -27,6 +32,14 @@ final class BackupFormat {
   static final int FILE_HEADER_BYTES = MAGIC.length + 4;
 
   private BackupFormat() {}
+
+  /** Returns the lowest version that keeps builds from restoring rows that they would misuse. */
+  static int versionFor(BackupHeader header) {
+    if (header.getFormatVersion() >= FormatVersionGate.VERSION_6) {
+      return VERSION_MAX;
+    }
+    return header.getImports() ? VERSION_IMPORTS : VERSION;
+  }
 
   static byte[] fileHeader(int version) {
     return ByteBuffer.allocate(FILE_HEADER_BYTES).put(MAGIC).putInt(version).array();

@@ -33,11 +33,11 @@ public final class BackupReader {
       throw new IOException(name + " is not a backup written by 'curvefs backup'");
     }
     int version = BackupFormat.versionOf(start);
-    if (version != BackupFormat.VERSION && version != BackupFormat.VERSION_IMPORTS) {
+    if (version < BackupFormat.VERSION || version > BackupFormat.VERSION_MAX) {
       throw new IOException(
           ("%s is a backup in format %d, but this curvefs reads formats up to %d: use the version"
                   + " that wrote it, or a newer one")
-              .formatted(name, version, BackupFormat.VERSION_IMPORTS));
+              .formatted(name, version, BackupFormat.VERSION_MAX));
     }
     BackupRecord first = read();
     if (!first.hasHeader()) {

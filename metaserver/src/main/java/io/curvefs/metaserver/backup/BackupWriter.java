@@ -18,9 +18,7 @@ public final class BackupWriter {
 
   public BackupWriter(OutputStream out, BackupHeader header) throws IOException {
     this.out = out;
-    put(
-        BackupFormat.fileHeader(
-            header.getImports() ? BackupFormat.VERSION_IMPORTS : BackupFormat.VERSION));
+    put(BackupFormat.fileHeader(BackupFormat.versionFor(header)));
     write(BackupRecord.newBuilder().setHeader(header));
   }
 

@@ -47,10 +47,9 @@ public final class DataDirectoryRestorer {
 
   private static final String PROPERTIES = "restored.properties";
   private static final String FORMAT = "format";
-  private static final String FORMAT_VERSION = "1";
 
-  /** For a backup with import sources, so that earlier versions do not start from it. */
-  private static final String FORMAT_VERSION_IMPORTS = "2";
+  /** The format is the backup's version, so that earlier builds do not start from a newer one. */
+  private static final List<String> KNOWN_FORMATS = List.of("1", "2", "3");
 
   private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";
@@ -79,8 +78,7 @@ public final class DataDirectoryRestorer {
       Files.createDirectory(partial);
       writeRows(backup, partial, progress);
       Properties properties = new Properties();
-      properties.setProperty(
-          FORMAT, backup.header().getImports() ? FORMAT_VERSION_IMPORTS : FORMAT_VERSION);
+      properties.setProperty(FORMAT, Integer.toString(BackupFormat.versionFor(backup.header())));
       properties.setProperty(CLUSTER, backup.header().getClusterUuid());
       properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
@@ -164,8 +162,7 @@ public final class DataDirectoryRestorer {
     try (Reader reader = Files.newBufferedReader(restored.resolve(PROPERTIES))) {
       properties.load(reader);
     }
-    String format = properties.getProperty(FORMAT);
-    if (!FORMAT_VERSION.equals(format) && !FORMAT_VERSION_IMPORTS.equals(format)) {
+    if (!KNOWN_FORMATS.contains(properties.getProperty(FORMAT, ""))) {
       throw new IOException(restored + " was written by a newer curvefs: start that version");
     }
     long term = Long.parseLong(properties.getProperty(TERM));

@@ -343,6 +343,7 @@ public final class CoordinatorService {
     }
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
     ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
+    FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
     CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
     if (tables.servers().contains(heartbeat.getServer())) {

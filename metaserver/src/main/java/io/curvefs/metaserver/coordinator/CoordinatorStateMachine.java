@@ -33,6 +33,18 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     CoordinatorChange change = entry.getCoordinator();
     CoordinatorTables tables = new CoordinatorTables(rows);
+    CoordinatorOutcome outcome = applyChange(entry, index, tables, rows);
+    if (change.getFormatVersion() != 0
+        && outcome.getKind() == CoordinatorOutcome.Kind.DONE
+        && change.getFormatVersion() > tables.cluster().getFormatVersion()) {
+      put(rows, tables.cluster().toBuilder().setFormatVersion(change.getFormatVersion()));
+    }
+    return outcome;
+  }
+
+  private static CoordinatorOutcome applyChange(
+      LogEntry entry, long index, CoordinatorTables tables, WriteSet rows) {
+    CoordinatorChange change = entry.getCoordinator();
     return switch (change.getKindCase()) {
       case FORM_CLUSTER -> form(change.getFormCluster(), tables, rows);
       case REGISTER_SERVER -> register(change.getRegisterServer().getServer(), tables, rows);

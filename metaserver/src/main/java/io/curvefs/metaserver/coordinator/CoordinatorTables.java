@@ -233,6 +233,7 @@ final class CoordinatorTables {
         .addAllGroups(groups())
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
+        .setFormatVersion(cluster.getFormatVersion())
         .setSessionRecovery(haveSessionRecovery())
         .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())
         .setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())

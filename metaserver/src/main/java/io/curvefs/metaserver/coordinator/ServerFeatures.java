@@ -47,8 +47,11 @@ public final class ServerFeatures {
   /** Replicas store import sources and imported files. */
   public static final int IMPORTS = 11;
 
+  /** Servers support the features of format version 6; see {@link FormatVersionGate}. */
+  public static final int FORMAT_6 = 12;
+
   /** The feature level of this version. */
-  public static final int CURRENT = IMPORTS;
+  public static final int CURRENT = FORMAT_6;
 
   private ServerFeatures() {}
 }

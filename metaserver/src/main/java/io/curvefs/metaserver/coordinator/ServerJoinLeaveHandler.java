@@ -34,6 +34,7 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
           requireAll(tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");
           if (change.hasJoinServer()) {
             ImportSourceRequestHandler.requireSupportedBy(server, tables);
+            FormatVersionGate.requireSupportedBy(server, tables);
           }
           return coordinator
               .change(leaderTerm, change, outcome -> toError(outcome, server))

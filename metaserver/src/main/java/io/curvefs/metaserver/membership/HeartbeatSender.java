@@ -4,6 +4,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.coordinator.FormatVersionGate;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
@@ -195,6 +196,9 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       }
       if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) {
         raft.recordImports();
+      }
+      if (reply.getRouting().getFormatVersion() >= FormatVersionGate.VERSION_6) {
+        raft.recordFormat6();
       }
       servers.update(reply.getRouting());
     } catch (IOException e) {

@@ -168,6 +168,11 @@ public final class RaftHost implements AutoCloseable {
     logStore.recordImports();
   }
 
+  /** See {@link SharedRaftLogStore#recordFormat6}. */
+  public void recordFormat6() throws IOException {
+    logStore.recordFormat6();
+  }
+
   /** See {@link SharedRaftLogStore#preventDowngrade}. */
   public void preventDowngrade() throws IOException {
     logStore.preventDowngrade(guard.closure().get() != Closure.CLOSURE_OPEN);

@@ -61,6 +61,9 @@ final class SharedRaftLogStore implements AutoCloseable {
    */
   private static final byte[] FORMAT_IMPORTS = {5};
 
+  /** The same layout, marking a metaserver of a cluster that has used a feature of version 6. */
+  private static final byte[] FORMAT_6 = {6};
+
   private static final byte[] NOTHING = {};
 
   private static final long MEMTABLE_BYTES = 64L << 20;
@@ -169,7 +172,7 @@ final class SharedRaftLogStore implements AutoCloseable {
     byte[] format = db.get(RaftLogKeys.format());
     if (format == null) {
       db.put(synced, RaftLogKeys.format(), FORMAT);
-    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH, FORMAT_IMPORTS)
+    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH, FORMAT_IMPORTS, FORMAT_6)
         .noneMatch(known -> Arrays.equals(format, known))) {
       throw new IOException(
           "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
@@ -200,6 +203,11 @@ final class SharedRaftLogStore implements AutoCloseable {
   /** Raises the format version so that versions without imported files no longer start here. */
   void recordImports() throws IOException {
     raiseFormat(FORMAT_IMPORTS);
+  }
+
+  /** Raises the format version to 6, so that versions without its features no longer start here. */
+  void recordFormat6() throws IOException {
+    raiseFormat(FORMAT_6);
   }
 
   private void raiseFormat(byte[] format) throws IOException {

@@ -67,6 +67,17 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_six_has_backups_of_version_three() throws IOException {
+    BackupHeader header = HEADER.toBuilder().setFormatVersion(6).build();
+    ByteArrayOutputStream out = new ByteArrayOutputStream();
+    new BackupWriter(out, header).end();
+
+    assertThat(HexFormat.of().formatHex(out.toByteArray())).startsWith("435552564546534200000003");
+    assertThat(new BackupReader(new ByteArrayInputStream(out.toByteArray()), "backup").header())
+        .isEqualTo(header);
+  }
+
+  @Test
   void what_was_written_is_read() throws IOException {
     assertThat(read(backup()))
         .containsExactly(
@@ -108,9 +119,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 3;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 4;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 3")
+        .hasMessageContaining("night.backup is a backup in format 4")
         .hasMessageContaining("newer one");
   }
 }

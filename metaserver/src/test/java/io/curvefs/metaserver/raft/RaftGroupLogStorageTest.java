@@ -83,6 +83,20 @@ class RaftGroupLogStorageTest {
   }
 
   @Test
+  void version_six_is_never_lowered() throws Exception {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      store.recordFormat6();
+      store.recordImports();
+    }
+    SharedRaftLogStore.open(directory).close();
+
+    try (Options options = new Options();
+        RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
+      assertThat(db.get(RaftLogKeys.format())).containsExactly(6);
+    }
+  }
+
+  @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
       int number = store.create(new RaftLogHeader(new RaftGroupId(1), 1));
