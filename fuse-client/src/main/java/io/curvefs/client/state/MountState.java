@@ -12,7 +12,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -116,8 +115,8 @@ public final class MountState {
         new RecordStore(
             chunk ->
                 chunk < image.length / size
-                    ? ByteBuffer.wrap(Arrays.copyOfRange(image, chunk * size, (chunk + 1) * size))
-                    : ByteBuffer.allocate(size),
+                    ? ByteBuffer.allocateDirect(size).put(0, image, chunk * size, size)
+                    : ByteBuffer.allocateDirect(size),
             image.length / size));
   }
 

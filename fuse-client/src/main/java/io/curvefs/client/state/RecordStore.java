@@ -1,9 +1,10 @@
 package io.curvefs.client.state;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.lang.invoke.VarHandle;
+import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
@@ -40,6 +41,12 @@ final class RecordStore {
   /** Replaced under the lock. */
   private volatile List<ByteBuffer> chunks = List.of();
 
+  /**
+   * The address of each chunk; replaced under the lock. Every lookup adds a record, and without the
+   * C2 compiler a word costs several calls through a {@link ByteBuffer}.
+   */
+  private volatile long[] addresses = {};
+
   @GuardedBy("this")
   private int[] free = new int[CHUNK_SLOTS];
 
@@ -49,7 +56,7 @@ final class RecordStore {
   /**
    * Opens the store.
    *
-   * @param chunkSource returns the chunk with a given number; zeros if it is new
+   * @param chunkSource returns the direct buffer with a given number; zeros if it is new
    */
   RecordStore(IntFunction<ByteBuffer> chunkSource, int chunkCount) {
     this.chunkSource = chunkSource;
@@ -60,8 +67,9 @@ final class RecordStore {
 
   private synchronized void addChunk() {
     List<ByteBuffer> grown = new ArrayList<>(chunks);
-    grown.add(chunkSource.apply(grown.size()).order(ByteOrder.LITTLE_ENDIAN));
+    grown.add(chunkSource.apply(grown.size()));
     chunks = grown;
+    addresses = grown.stream().mapToLong(NativeMemory::address).toArray();
   }
 
   /**
@@ -118,11 +126,17 @@ final class RecordStore {
       throw new IllegalArgumentException("a record cannot have " + words.length + " words");
     }
     int slot = allocate();
-    for (int word = 1; word < WORDS; word++) {
-      chunk(slot).putLong(offset(slot, word), word <= words.length ? words[word - 1] : 0);
-    }
+    fill(slot, words);
     set(slot, 0, tag);
     return slot;
+  }
+
+  /** Writes all words after the tag; those not given are 0. */
+  private void fill(int slot, long... words) {
+    long address = address(slot, 1);
+    for (int word = 0; word < WORDS - 1; word++, address += Long.BYTES) {
+      NativeMemory.putLong(address, word < words.length ? words[word] : 0);
+    }
   }
 
   /** Adds a byte record and returns its first slot. */
@@ -130,14 +144,11 @@ final class RecordStore {
     int next = 0;
     for (int part = Math.max(0, bytes.length - 1) / DATA_BYTES; part >= 0; part--) {
       int from = part * DATA_BYTES;
-      long[] words = new long[WORDS - 1];
-      words[LENGTH - 1] = part == 0 ? bytes.length : 0;
-      words[NEXT - 1] = next;
-      ByteBuffer.wrap(Arrays.copyOfRange(bytes, from, from + DATA_BYTES))
-          .order(ByteOrder.LITTLE_ENDIAN)
-          .asLongBuffer()
-          .get(words, DATA - 1, WORDS - DATA);
-      next = add(part == 0 ? tag | BYTES : CONTINUATION, words);
+      int slot = allocate();
+      fill(slot, part == 0 ? bytes.length : 0, next);
+      chunk(slot).put(offset(slot, DATA), bytes, from, Math.min(DATA_BYTES, bytes.length - from));
+      set(slot, 0, part == 0 ? tag | BYTES : CONTINUATION);
+      next = slot;
     }
     return next;
   }
@@ -165,13 +176,21 @@ final class RecordStore {
   }
 
   long get(int slot, int word) {
-    return chunk(slot).getLong(offset(slot, word));
+    try {
+      return NativeMemory.getLong(address(slot, word));
+    } finally {
+      Reference.reachabilityFence(this);
+    }
   }
 
   /** Writes a word after all earlier writes of this thread, and before all later ones. */
   void set(int slot, int word, long value) {
     VarHandle.releaseFence();
-    chunk(slot).putLong(offset(slot, word), value);
+    try {
+      NativeMemory.putLong(address(slot, word), value);
+    } finally {
+      Reference.reachabilityFence(this);
+    }
     VarHandle.releaseFence();
   }
 
@@ -186,6 +205,13 @@ final class RecordStore {
 
   private ByteBuffer chunk(int slot) {
     return chunks.get(slot / CHUNK_SLOTS);
+  }
+
+  private long address(int slot, int word) {
+    if (slot < 0) {
+      throw new IllegalStateException("the mount's state is corrupt: slot " + slot);
+    }
+    return addresses[slot / CHUNK_SLOTS] + offset(slot, word);
   }
 
   private static int offset(int slot, int word) {

@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -62,17 +63,20 @@ final class PathWalkDentryTracker {
   @GuardedBy("this")
   private final Deque<Dentry> savedByAge = new ArrayDeque<>();
 
-  @GuardedBy("this")
-  private long lastSerial;
+  private final AtomicLong lastSerial = new AtomicLong();
 
   /**
    * A name in a directory. Implements equals and hashCode explicitly, because a record's generated
    * methods are slow until warmed up.
    */
-  record DentryKey(InodeId parent, ByteString name) {
+  record DentryKey(InodeId parent, ByteString name, int hash) {
+    DentryKey(InodeId parent, ByteString name) {
+      this(parent, name, 31 * parent.hashCode() + name.hashCode());
+    }
+
     @Override
     public int hashCode() {
-      return 31 * parent.hashCode() + name.hashCode();
+      return hash;
     }
 
     @Override
@@ -97,6 +101,9 @@ final class PathWalkDentryTracker {
     private volatile long expires;
 
     private volatile @Nullable Dentry next;
+
+    /** Guarded by the tracker. */
+    private boolean isUnlinked;
 
     /** Threads that got ESTALE for this entry after the kernel had dropped it. */
     private volatile Set<Integer> retrying = Set.of();
@@ -169,7 +176,7 @@ final class PathWalkDentryTracker {
     for (StateRecord record : state.inherited(RecordKind.KERNEL_DENTRY)) {
       SavedDentry saved = SavedDentry.decode(record.bytes());
       bySerial.put(saved.serial, new Dentry(saved, record, now));
-      lastSerial = Math.max(lastSerial, saved.serial);
+      lastSerial.accumulateAndGet(saved.serial, Math::max);
     }
     for (Dentry dentry : bySerial.values()) {
       dentry.retrying = retrying;
@@ -190,11 +197,14 @@ final class PathWalkDentryTracker {
     add(name, child, UNCACHED, 0);
   }
 
-  private synchronized void add(
-      DentryKey name, InodeId child, long childVersion, long cachedNanos) {
-    long now = nanoTime.getAsLong();
-    SavedDentry saved = new SavedDentry(++lastSerial, name, child, childVersion, cachedNanos);
-    link(new Dentry(saved, state.addBytes(RecordKind.KERNEL_DENTRY, saved.encode()), now), now);
+  private void add(DentryKey name, InodeId child, long childVersion, long cachedNanos) {
+    long serial = lastSerial.incrementAndGet();
+    SavedDentry saved = new SavedDentry(serial, name, child, childVersion, cachedNanos);
+    StateRecord record = state.addBytes(RecordKind.KERNEL_DENTRY, saved.encode());
+    synchronized (this) {
+      long now = nanoTime.getAsLong();
+      link(new Dentry(saved, record, now), now);
+    }
   }
 
   @GuardedBy("this")
@@ -203,7 +213,10 @@ final class PathWalkDentryTracker {
       unlink(byAge.removeFirst());
     }
     while (savedByAge.size() > Math.min(byAge.size(), savedMax)) {
-      savedByAge.removeFirst().record.remove();
+      Dentry oldest = savedByAge.removeFirst();
+      if (!oldest.isUnlinked) {
+        oldest.record.remove();
+      }
     }
     dentry.next = byChild.get(dentry.child);
     byChild.put(dentry.child, dentry);
@@ -233,6 +246,10 @@ final class PathWalkDentryTracker {
 
   @GuardedBy("this")
   private void unlink(Dentry dentry) {
+    if (dentry.isUnlinked) {
+      return;
+    }
+    dentry.isUnlinked = true;
     dentry.record.remove();
     byName.remove(dentry.name, dentry);
     Dentry before = byChild.get(dentry.child);

@@ -20,6 +20,9 @@ public final class PackedMap {
   /** A block of this many records is idle after twice the base period; see {@link #evictIdle}. */
   private static final int IDLE_RECORDS = 16;
 
+  /** Up to this length, a loop compares keys faster than the JDK's vectorized method. */
+  private static final int SHORT_KEY_BYTES = 16;
+
   private final CacheSpace space;
 
   /** In key order. No block is empty. */
@@ -247,7 +250,17 @@ public final class PackedMap {
   /** Parses a record and compares its key with the given one. */
   private int compare(Block in, int at, byte[] key) {
     parse(in.data, at);
-    return Arrays.compareUnsigned(in.data, keyAt, valueAt, key, 0, key.length);
+    byte[] data = in.data;
+    int common = Math.min(valueAt - keyAt, key.length);
+    if (common > SHORT_KEY_BYTES) {
+      return Arrays.compareUnsigned(data, keyAt, valueAt, key, 0, key.length);
+    }
+    for (int i = 0; i < common; i++) {
+      if (data[keyAt + i] != key[i]) {
+        return (data[keyAt + i] & 0xff) - (key[i] & 0xff);
+      }
+    }
+    return valueAt - keyAt - key.length;
   }
 
   private void parse(byte[] data, int at) {
