@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.UUID;
 
 /**
  * The new worker's side of an upgrade; the other side is {@link HandoverSender}. Until {@link
@@ -48,21 +49,39 @@ final class HandoverReceiver {
             HandoverSocket.parentDirectory(), HandoverSocket.DIRECTORY_PREFIX);
     String token =
         directory.getFileName().toString().substring(HandoverSocket.DIRECTORY_PREFIX.length());
+    String secret = UUID.randomUUID().toString().replace("-", "");
+    Path secretFile = directory.resolve(HandoverSocket.SECRET_PREFIX + secret);
     try (HandoverSocket listener = HandoverSocket.listen(directory)) {
+      Files.createFile(secretFile);
       AbandonableCallRunner.await(
           "the mount at " + mount.root(),
-          AbandonableCallRunner.start("handover", () -> request(mount, token)),
+          AbandonableCallRunner.start("handover", () -> request(mount, token, secret)),
           HandoverSender.RESPONSE_TIMEOUT);
       return listener.accept(HandoverSender.RESPONSE_TIMEOUT);
     } finally {
       Files.deleteIfExists(directory.resolve(HandoverSocket.FILE));
+      Files.deleteIfExists(secretFile);
       Files.delete(directory);
     }
   }
 
-  private static byte[] request(MountControlClient mount, String token) throws IOException {
+  /** Sends the secret only if it is needed, because earlier versions reject it. */
+  private static byte[] authenticate(MountControlClient mount, String token, String secret)
+      throws IOException {
     try {
       return mount.attribute(MountControlHandler.HANDOVER + token);
+    } catch (MountControlClient.AttributeException e) {
+      if (e.errno != Errno.EACCES) {
+        throw e;
+      }
+      return mount.attribute(MountControlHandler.HANDOVER + token + "." + secret);
+    }
+  }
+
+  private static byte[] request(MountControlClient mount, String token, String secret)
+      throws IOException {
+    try {
+      return authenticate(mount, token, secret);
     } catch (MountControlClient.AttributeException e) {
       String reason =
           switch (e.errno) {

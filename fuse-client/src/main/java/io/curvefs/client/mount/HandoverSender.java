@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
 import io.curvefs.client.state.MountState;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
@@ -76,11 +77,19 @@ final class HandoverSender {
    * part of the socket's path: root in a container that uses the mount must not get its
    * descriptors.
    *
+   * @param request that random part; from an unknown caller, followed by a dot and the random part
+   *     of {@link HandoverSocket#SECRET_PREFIX}
    * @throws ErrorCodeException EACCES for another user, ENOENT if the socket is not visible
    */
-  void begin(int callerUid, String token) throws IOException {
+  void begin(int callerUid, String request) throws IOException {
     Object ownUid = Files.getAttribute(Path.of("/proc/self"), "unix:uid");
-    if (!ownUid.equals(callerUid)) {
+    String[] parts = request.split("\\.", 2);
+    String token = parts[0];
+    boolean hasSecret =
+        callerUid == CallerCredentials.UNKNOWN
+            && parts.length == 2
+            && TOKEN.matcher(parts[1]).matches();
+    if (!hasSecret && !ownUid.equals(callerUid)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
     if (!TOKEN.matcher(token).matches()) {
@@ -91,6 +100,9 @@ final class HandoverSender {
     if (!Files.isDirectory(directory, LinkOption.NOFOLLOW_LINKS)
         || !ownUid.equals(Files.getAttribute(directory, "unix:uid", LinkOption.NOFOLLOW_LINKS))) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    if (hasSecret && !Files.exists(directory.resolve(HandoverSocket.SECRET_PREFIX + parts[1]))) {
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
     HandoverSocket socket = HandoverSocket.connect(directory);
     AbandonableCallRunner.daemon("handover", () -> run(socket)).start();

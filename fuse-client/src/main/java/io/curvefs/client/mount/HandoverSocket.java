@@ -25,6 +25,12 @@ final class HandoverSocket implements AutoCloseable {
   /** The name of that directory, up to its random part. */
   static final String DIRECTORY_PREFIX = "curvefs-handover-";
 
+  /**
+   * The name of an empty file in that directory, up to its random part. Only the owner can list the
+   * directory, so knowing the name authenticates a caller whose uid the kernel does not send.
+   */
+  static final String SECRET_PREFIX = "secret-";
+
   private static final LibC LIBC = LibC.INSTANCE;
   private static final short AF_UNIX = 1;
   private static final int SOCK_SEQPACKET = 5;

@@ -16,6 +16,7 @@ final class MountControlAuthorizer {
   private static final int OWNER_WRITES = 0200;
   private static final int GROUP_WRITES = 0020;
   private static final int OTHERS_WRITE = 0002;
+  private static final int ALL_WRITE = OWNER_WRITES | GROUP_WRITES | OTHERS_WRITE;
 
   private final int mountUid;
   private final RootAttributeSource root;
@@ -58,9 +59,12 @@ final class MountControlAuthorizer {
   /**
    * Checks write permission as the kernel does: the first matching class (owner, group, others)
    * decides. On a sticky directory only the owner qualifies, because other users may manage only
-   * their own entries.
+   * their own entries. An unknown caller may be in any class.
    */
   private static boolean mayWrite(CallerCredentials caller, Attributes directory) {
+    if (!caller.isKnown()) {
+      return !directory.isSticky() && (directory.mode() & ALL_WRITE) == ALL_WRITE;
+    }
     if (caller.uid() == directory.uid()) {
       return (directory.mode() & OWNER_WRITES) != 0;
     }

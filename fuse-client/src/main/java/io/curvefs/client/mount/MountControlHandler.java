@@ -2,9 +2,12 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -41,6 +44,9 @@ final class MountControlHandler implements ControlXattrs {
 
   /** Reports why warmup is currently unavailable; empty if it is available. */
   static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
+
+  /** The error of a tree request whose caller is unknown. No such request has it otherwise. */
+  static final ErrorCode UNKNOWN_CALLER = ErrorCode.ENXIO;
 
   private final String bucket;
   private final String accessLog;
@@ -103,6 +109,9 @@ final class MountControlHandler implements ControlXattrs {
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
     if (name.startsWith(TREE_PREFIX)) {
+      if (!name.startsWith(TreeJobs.LOCATIONS)) {
+        requireKnown(caller);
+      }
       return trees.get(caller, inode, name);
     }
     if (name.startsWith(HANDOVER)) {
@@ -150,6 +159,7 @@ final class MountControlHandler implements ControlXattrs {
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws IOException {
     if (name.startsWith(TREE_PREFIX)) {
+      requireKnown(caller);
       return trees.set(caller, inode, name, value);
     }
     // the kernel checks only this inode's permissions, which is not enough
@@ -166,6 +176,13 @@ final class MountControlHandler implements ControlXattrs {
       return true;
     }
     return name.equals(DROP_CACHES) && drop(value.toStringUtf8());
+  }
+
+  /** A tree job acts with its caller's permissions, and belongs to that user. */
+  private static void requireKnown(CallerCredentials caller) throws ErrorCodeException {
+    if (!caller.isKnown()) {
+      throw new ErrorCodeException(UNKNOWN_CALLER);
+    }
   }
 
   private boolean drop(String what) throws IOException {

@@ -28,6 +28,9 @@ record MountIdentity(
   private static final String OPTION = "option.";
   private static final String FLAGS = "flags";
 
+  /** Stored only if it is on, so that it is off in the identities of earlier versions. */
+  private static final String IDMAP = "idmap";
+
   static Map<String, String> fixedOptions(MountOptions options) {
     boolean writeback = options.writeback().enabled();
     Map<String, String> fixed = new TreeMap<>();
@@ -43,6 +46,9 @@ record MountIdentity(
     fixed.put("writeback", onOrOff(writeback));
     fixed.put("writeback_dir", writeback ? FileNameCodec.of(options.writeback().directory()) : "");
     fixed.put(FLAGS, String.join(",", new TreeSet<>(options.passed())));
+    if (options.idmap()) {
+      fixed.put(IDMAP, onOrOff(true));
+    }
     return fixed;
   }
 
@@ -52,9 +58,12 @@ record MountIdentity(
 
   /** Checks that a successor's options leave the fixed ones as they are. */
   void requireSameOptions(MountOptions successor) throws IOException {
-    for (Map.Entry<String, String> wanted : fixedOptions(successor).entrySet()) {
+    Map<String, String> fixed = fixedOptions(successor);
+    fixed.putIfAbsent(IDMAP, onOrOff(false));
+    for (Map.Entry<String, String> wanted : fixed.entrySet()) {
       String name = wanted.getKey();
-      String current = options.getOrDefault(name, wanted.getValue());
+      String current =
+          options.getOrDefault(name, name.equals(IDMAP) ? onOrOff(false) : wanted.getValue());
       if (!current.equals(wanted.getValue())) {
         throw new IOException(
             name.equals(FLAGS)

@@ -211,6 +211,7 @@ public final class MountProcess implements AutoCloseable {
                   options.allowOther(),
                   localLocks,
                   options.acls(),
+                  options.idmap(),
                   options.threads(),
                   options.passed()),
               WallClock.SYSTEM,

@@ -81,7 +81,9 @@ public final class TreeJobHandle implements AutoCloseable {
     long length = LIBC.getxattr(cString(path), TreeJobs.TICKET, value, value.length);
     if (length < 0) {
       int errno = Errno.last();
-      if (errno == Errno.EOPNOTSUPP || errno == Errno.ENODATA) {
+      if (errno == Errno.EOPNOTSUPP
+          || errno == Errno.ENODATA
+          || errno == MountControlHandler.UNKNOWN_CALLER.code()) {
         return null;
       }
       throw failure(path, errno);
@@ -176,6 +178,13 @@ public final class TreeJobHandle implements AutoCloseable {
           "the job in the mount of "
               + name
               + " has ended; if the mount was restarted, run the command again");
+    }
+    if (errno == MountControlHandler.UNKNOWN_CALLER.code()) {
+      return new IOException(
+          "the mount of "
+              + name
+              + " has the option idmap and cannot identify this process: run the command on a"
+              + " mount without that option");
     }
     return new IOException(
         switch (errno) {

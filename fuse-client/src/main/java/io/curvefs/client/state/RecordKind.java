@@ -17,6 +17,9 @@ public enum RecordKind {
   /** Bytes: a blocking lock request that has no reply, for kernels that cannot resend it. */
   WAITING_REQUEST(3),
 
+  /** Bytes, with the option idmap: the first worker's pid namespace, as in /proc/self/ns/pid. */
+  PID_NAMESPACE(4),
+
   // ---- files and directories: 10 to 39; numbers in byte records are little-endian ----
 
   /**

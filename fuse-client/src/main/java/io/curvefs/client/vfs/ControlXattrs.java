@@ -24,6 +24,14 @@ public interface ControlXattrs {
 
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
+    /** The uid and gid of a caller that a mount with the option idmap cannot identify. */
+    int UNKNOWN = -1;
+
+    /** An unknown caller is in no group, and two of them need not be the same user. */
+    default boolean isKnown() {
+      return uid() != UNKNOWN;
+    }
+
     int uid();
 
     int gid();

@@ -84,7 +84,7 @@ public final class XattrHandler {
   public List<ByteString> list(CallerCredentials caller, InodeId inode) throws ErrorCodeException {
     return Stream.concat(
             namespace.meta().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
-        .filter(name -> caller.uid() == 0 || !name.startsWith(TRUSTED))
+        .filter(name -> !name.startsWith(TRUSTED) || caller.uid() == 0)
         .toList();
   }
 

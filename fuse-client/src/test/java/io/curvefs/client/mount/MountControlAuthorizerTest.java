@@ -92,6 +92,14 @@ class MountControlAuthorizerTest {
   }
 
   @Test
+  void an_unknown_caller_may_only_if_every_user_may() {
+    assertThat(may(0777, CallerCredentials.UNKNOWN)).isTrue();
+    for (int mode : new int[] {0577, 0757, 0775, 01777}) {
+      assertThat(may(mode, CallerCredentials.UNKNOWN)).as("mode %o", mode).isFalse();
+    }
+  }
+
+  @Test
   void in_a_shared_directory_only_its_owner_may() {
     assertThat(may(01777, OWNER)).isTrue();
     assertThat(may(01777, OTHER)).isFalse();

@@ -67,6 +67,7 @@ class MountIdentityTest {
   @CsvSource({
     "noleases, option noleases cannot change from off to on",
     "noacl, option noacl cannot change from off to on",
+    "idmap, option idmap cannot change from off to on",
     "noallow_other, option allow_other",
     "local_locks, option local_locks",
     "norestart, option norestart",
@@ -77,6 +78,16 @@ class MountIdentityTest {
   void fixed_options_are_rejected_by_name(String added, String message) {
     assertThatThrownBy(() -> identity.requireSameOptions(parse(OPTIONS + "," + added)))
         .hasMessageContaining(message);
+  }
+
+  @Test
+  void idmap_stays_on() throws IOException {
+    MountIdentity mapped =
+        new MountIdentity(
+            identity.entry(), "", InodeId.ROOT, false, MountIdentity.fixedOptions(parse("idmap")));
+    mapped.requireSameOptions(parse("idmap"));
+    assertThatThrownBy(() -> mapped.requireSameOptions(parse("")))
+        .hasMessageContaining("option idmap cannot change from on to off");
   }
 
   @Test

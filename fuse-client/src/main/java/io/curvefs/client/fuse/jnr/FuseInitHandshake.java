@@ -26,6 +26,9 @@ final class FuseInitHandshake {
   /** In the second word: the kernel can resend unanswered requests, since Linux 6.9. */
   private static final int HAS_RESEND = 1 << 7;
 
+  /** In the second word: the file system may have id-mapped mounts, since Linux 6.12. */
+  private static final int ALLOW_IDMAP = 1 << 8;
+
   /** Lookups in one directory may run concurrently, since Linux 4.7. */
   private static final int PARALLEL_DIROPS = 1 << 18;
 
@@ -166,13 +169,12 @@ final class FuseInitHandshake {
    * @param isAnswered whether an earlier worker has replied, so that only libfuse needs the request
    * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
    *     it; a multiple of the page size
-   * @param localFiles whether to enable passthrough reads
-   * @param acls whether the kernel should enforce ACLs
    * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
-   *     passthrough
+   *     one of the options
    */
-  void run(byte[] request, boolean isAnswered, int dataBytesMax, boolean localFiles, boolean acls)
+  void run(byte[] request, boolean isAnswered, int dataBytesMax, FuseOptions options)
       throws IOException {
+    boolean localFiles = !options.localFiles().isEmpty();
     boolean isEnlarged = enlargeBuffer(dataBytesMax + HEADERS_BYTES_MAX);
     long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
     NativeMemory.buffer(buffer, request.length).put(request);
@@ -183,6 +185,9 @@ final class FuseInitHandshake {
       throw new IOException(
           "option passthrough needs Linux 6.9 or later, built with FUSE_PASSTHROUGH: mount without"
               + " it");
+    }
+    if (options.idmap() && (offeredMore & ALLOW_IDMAP) == 0) {
+      throw new IOException("option idmap needs Linux 6.12 or later: mount without it");
     }
     int[] pipe = new int[2];
     if (LibC.INSTANCE.pipe(pipe) != 0) {
@@ -209,13 +214,17 @@ final class FuseInitHandshake {
         addFlags(
             buffer + OUT_FLAGS,
             offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2 | EXPORT_SUPPORT | ASYNC_DIO));
-        if (acls) {
+        if (options.acls()) {
           addFlags(buffer + OUT_FLAGS, offered & (POSIX_ACL | DONT_MASK));
         }
         if (isEnlarged && (offered & MAX_PAGES) != 0) {
           addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
           NativeMemory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);
           NativeMemory.putInt(buffer + OUT_MAX_PAGES, dataBytesMax / PAGE_BYTES);
+        }
+        if (options.idmap()) {
+          addFlags(buffer + OUT_FLAGS, MORE_FLAGS);
+          addFlags(buffer + OUT_MORE_FLAGS, ALLOW_IDMAP);
         }
         if (localFiles) {
           addFlags(buffer + OUT_FLAGS, MORE_FLAGS);

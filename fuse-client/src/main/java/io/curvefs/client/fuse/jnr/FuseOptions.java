@@ -18,6 +18,7 @@ import java.util.List;
  * @param allowOther allow access by users other than the mounting one
  * @param localLocks the kernel handles file locks, for this host only
  * @param acls the kernel enforces ACLs
+ * @param idmap the kernel allows id-mapped mounts; see {@link IdmapCaller}
  * @param threads the number of threads that serve requests, 1 to 256
  * @param more further libfuse or kernel options, passed unchanged
  */
@@ -32,6 +33,7 @@ public record FuseOptions(
     boolean allowOther,
     boolean localLocks,
     boolean acls,
+    boolean idmap,
     int threads,
     List<String> more) {
   private static final int THREADS_MAX = 256;

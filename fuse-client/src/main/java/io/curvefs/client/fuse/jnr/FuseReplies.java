@@ -9,6 +9,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.function.IntConsumer;
 import java.util.function.Predicate;
@@ -74,6 +75,7 @@ final class FuseReplies {
   private final double entrySeconds;
   private final double negativeSeconds;
   private final FuseMetrics metrics;
+  private final boolean seesCallers;
   private final IntConsumer errorListener;
   private final ThreadLocal<ScratchBuffers> scratch = ThreadLocal.withInitial(ScratchBuffers::new);
 
@@ -89,6 +91,7 @@ final class FuseReplies {
   /**
    * Creates the reply sender for one mount.
    *
+   * @param seesCallers see {@link IdmapCaller#seesCallers}
    * @param errorListener called with each errno before the reply is sent
    */
   FuseReplies(
@@ -97,7 +100,9 @@ final class FuseReplies {
       double entrySeconds,
       double negativeSeconds,
       FuseMetrics metrics,
+      boolean seesCallers,
       IntConsumer errorListener) {
+    this.seesCallers = seesCallers;
     this.libFuse = libFuse;
     this.metrics = metrics;
     this.errorListener = errorListener;
@@ -366,6 +371,9 @@ final class FuseReplies {
    */
   CallerCredentials credentials(long request) {
     CallerIdentity caller = caller(request);
+    if (caller.uid() == CallerCredentials.UNKNOWN) {
+      return new IdmapCaller(Path.of("/proc"), seesCallers ? callerThread(request) : 0);
+    }
     return new CallerCredentials() {
       @Override
       public int uid() {

@@ -105,6 +105,7 @@ public final class JnrFuseMount {
             seconds(options.entryTimeout()),
             seconds(options.negativeTimeout()),
             metrics,
+            options.idmap() && IdmapCaller.seesCallers(state, connection.isInherited()),
             trace == null ? errno -> {} : trace::failed);
     this.mountPointAddress = string(FileNameCodec.bytes(mountPoint));
     this.channel =
@@ -303,8 +304,7 @@ public final class JnrFuseMount {
       FuseInitHandshake init = new FuseInitHandshake(libFuse, session, channel);
       boolean isInherited = connection.isInherited();
       byte[] request = isInherited ? FuseConnection.initRequest(state) : init.receive();
-      init.run(
-          request, isInherited, FuseReplies.DATA_BYTES_MAX, localFiles != null, options.acls());
+      init.run(request, isInherited, FuseReplies.DATA_BYTES_MAX, options);
       if (!isInherited) {
         if (localFiles != null) {
           checkPassthrough(options.localFiles(), localFiles);

@@ -47,6 +47,11 @@ final class MountOptionCatalog {
           "noacl",
           "disable POSIX ACLs: none is shown, set or enforced, which saves the kernel an"
               + " ACL request for each file that another user owns");
+  static final MountOptionDefinition<Boolean> IDMAP =
+      MOUNTING.toggle(
+          "idmap",
+          "allow id-mapped bind mounts, which pods in user namespaces need; the kernel then"
+              + " sends the caller's ids only when it creates a file; needs Linux 6.12");
   static final MountOptionDefinition<Duration> MOUNT_WAIT =
       MOUNTING.add(
           "mount_wait",

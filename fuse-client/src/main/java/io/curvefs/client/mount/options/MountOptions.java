@@ -183,6 +183,11 @@ public record MountOptions(
     return !isOn(MountOptionCatalog.NO_RESTART, given);
   }
 
+  /** Whether the kernel is to allow id-mapped mounts. */
+  public boolean idmap() {
+    return isOn(MountOptionCatalog.IDMAP, given);
+  }
+
   private static long sizeOrAuto(MountOptionDefinition<Long> option, Map<String, String> given) {
     return option.isSetIn(given) ? option.valueIn(given) : AUTO;
   }

@@ -109,6 +109,7 @@ class OptionTextsTest {
         false,
         false,
         true,
+        false,
         options.threads(),
         List.of());
   }
