@@ -2,9 +2,10 @@
 #   bin/package
 #   docker build -f deploy/Dockerfile -t REGISTRY/curvefs:TAG .
 FROM debian:bookworm-slim
-ARG TARGETARCH=amd64
+# A default here would override the platform that BuildKit sets. The classic builder sets none.
+ARG TARGETARCH
 
-COPY dist/packages/curvefs_*_${TARGETARCH}.deb /tmp/curvefs.deb
+COPY dist/packages/curvefs_*_${TARGETARCH:-amd64}.deb /tmp/curvefs.deb
 # Java's package fails where man1 is missing, as in slim images. libnbd0 and libiscsi7 are for file systems on volumes,
 # memcached for the shared cache.
 RUN mkdir -p /usr/share/man/man1 \

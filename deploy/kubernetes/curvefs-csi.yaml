@@ -1,4 +1,18 @@
 ---
+# Source: curvefs-csi/templates/quota.yaml
+# GKE admits pods of the system priority classes outside kube-system only if a quota in their namespace names the class.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: curvefs-critical-pods
+  namespace: curvefs
+spec:
+  hard: {pods: "1G"}
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical]}
+
+---
 # Source: curvefs-csi/templates/rbac.yaml
 # Permissions for the provisioner and the resizer. The driver itself never calls the Kubernetes API.
 apiVersion: v1
@@ -93,7 +107,7 @@ spec:
         app.kubernetes.io/component: mounter
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: "system-node-critical"
       terminationGracePeriodSeconds: 120
       # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
@@ -110,6 +124,8 @@ spec:
             - --ready-file=/tmp/ready
             - --name=csi.curvefs.io
             - --meta=METASERVERS
+            - -o
+            - "cache_free=20%"
           # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
           readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
           resources: {"requests":{"cpu":"100m","memory":"1Gi"}}
@@ -149,7 +165,7 @@ spec:
         app.kubernetes.io/component: node
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: "system-node-critical"
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: [{"operator":"Exists"}]
       securityContext: {runAsUser: 0}
@@ -206,7 +222,7 @@ spec:
         app.kubernetes.io/component: controller
     spec:
       serviceAccountName: curvefs-controller
-      priorityClassName: system-cluster-critical
+      priorityClassName: "system-cluster-critical"
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: []
       # Only the driver's user can use the socket, so the sidecars run as that user.

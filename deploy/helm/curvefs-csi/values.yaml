@@ -11,6 +11,8 @@ driverName: csi.curvefs.io
 kubeletDir: /var/lib/kubelet
 # The secret in the release's namespace whose key "token" the storage class uses; empty if authentication is disabled.
 tokenSecret: curvefs-token
+# Creates the ResourceQuota that GKE requires for pods of the system priority classes.
+priorityQuota: true
 
 storageClass:
   # If empty, no storage class is created.
@@ -22,6 +24,7 @@ storageClass:
   mountOptions: []
 
 controller:
+  priorityClassName: system-cluster-critical
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []
   resources:
@@ -29,6 +32,7 @@ controller:
 
 # Where the node service and the mounter run.
 node:
+  priorityClassName: system-node-critical
   nodeSelector: {kubernetes.io/os: linux}
   tolerations:
     - operator: Exists
@@ -41,8 +45,19 @@ mounter:
   stateDir: /var/lib/curvefs-csi
   # A host directory on a tmpfs. Its subdirectory driverName holds the mounts' tokens for the next mounter.
   runDir: /run
+  # The free space that the disk cache leaves. By default the kubelet evicts pods below 15% on the disk of the images.
+  cacheFree: 20%
   # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
+  # In the syntax of a pod. The mounts inherit the environment and see the volumes.
+  env: []
+  envFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  podLabels: {}
+  podAnnotations: {}
+  # An existing service account in the release's namespace, such as one with a cloud identity.
+  serviceAccountName: ""
   # Covers all mounts on the node, up to 1 GiB each plus memory_budget. With a memory limit, the kernel may kill all of them at once.
   resources:
     requests: {cpu: 100m, memory: 1Gi}

@@ -14,7 +14,7 @@ spec:
         {{- include "curvefs.labels" (list . "controller") | nindent 8 }}
     spec:
       serviceAccountName: {{ .Release.Name }}-controller
-      priorityClassName: system-cluster-critical
+      priorityClassName: {{ .Values.controller.priorityClassName | quote }}
       {{- include "curvefs.placement" (list . .Values.controller) | nindent 6 }}
       # Only the driver's user can use the socket, so the sidecars run as that user.
       securityContext: {runAsUser: 0}

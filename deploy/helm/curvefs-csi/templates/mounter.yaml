@@ -14,9 +14,18 @@ spec:
     metadata:
       labels:
         {{- include "curvefs.labels" (list . "mounter") | nindent 8 }}
+        {{- with .Values.mounter.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.mounter.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
+      {{- with .Values.mounter.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: {{ .Values.node.priorityClassName | quote }}
       terminationGracePeriodSeconds: 120
       # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
@@ -31,10 +40,20 @@ spec:
             - --handover-dir=/run/curvefs-csi
             - --ready-file=/tmp/ready
             {{- include "curvefs.arguments" . | nindent 12 }}
+            {{- with .Values.mounter.cacheFree }}
+            - -o
+            - "cache_free={{ . }}"
+            {{- end }}
             {{- range .Values.mounter.mountOptions }}
             - -o
             - {{ quote . }}
             {{- end }}
+          {{- with .Values.mounter.env }}
+          env: {{ toJson . }}
+          {{- end }}
+          {{- with .Values.mounter.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
           readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
           resources: {{ toJson .Values.mounter.resources }}
@@ -45,9 +64,15 @@ spec:
             - {name: cache, mountPath: /var/cache/curvefs}
             - {name: state, mountPath: /var/lib/curvefs-csi}
             - {name: handover, mountPath: /run/curvefs-csi}
+            {{- range .Values.mounter.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - {name: sockets, hostPath: {path: {{ include "curvefs.sockets" . | quote }}, type: DirectoryOrCreate}}
         - {name: kubelet, hostPath: {path: {{ .Values.kubeletDir | quote }}, type: Directory}}
         - {name: cache, hostPath: {path: {{ .Values.mounter.cacheDir | quote }}, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: {{ .Values.mounter.stateDir | quote }}, type: DirectoryOrCreate}}
         - {name: handover, hostPath: {path: "{{ .Values.mounter.runDir | default "/run" }}/{{ .Values.driverName }}", type: DirectoryOrCreate}}
+        {{- range .Values.mounter.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}

@@ -14,7 +14,7 @@ spec:
         {{- include "curvefs.labels" (list . "node") | nindent 8 }}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: {{ .Values.node.priorityClassName | quote }}
       {{- include "curvefs.placement" (list . .Values.node) | nindent 6 }}
       securityContext: {runAsUser: 0}
       containers:

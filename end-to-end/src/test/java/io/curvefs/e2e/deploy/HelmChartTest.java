@@ -85,6 +85,54 @@ class HelmChartTest {
         .doesNotContain("livenessProbe", "hostPID");
   }
 
+  private static String render(String template, String values) {
+    return template(
+            "--set",
+            "image=i,metaservers={m:1}," + values,
+            "--show-only",
+            "templates/" + template + ".yaml")
+        .ok()
+        .out();
+  }
+
+  @Test
+  void a_quota_admits_the_system_priority_classes() {
+    assertThat(render("quota", ""))
+        .contains("kind: ResourceQuota", "[system-node-critical, system-cluster-critical]");
+    assertThat(
+            template(
+                    "--set",
+                    "image=i,metaservers={m:1},priorityQuota=false,"
+                        + "node.priorityClassName=high,controller.priorityClassName=high")
+                .ok()
+                .out())
+        .doesNotContain("ResourceQuota", "-critical");
+  }
+
+  @Test
+  void the_disk_cache_stays_above_the_eviction_threshold_unless_overridden() {
+    assertThat(render("mounter", "mounter.mountOptions={cache_free=5%}"))
+        .containsSubsequence("cache_free=20%", "cache_free=5%");
+  }
+
+  @Test
+  void the_mounter_takes_an_environment_a_service_account_and_volumes() {
+    assertThat(
+            render(
+                "mounter",
+                "mounter.env[0].name=A,mounter.env[0].value=b,mounter.serviceAccountName=s3,"
+                    + "mounter.extraVolumes[0].name=ca,mounter.extraVolumes[0].configMap.name=c,"
+                    + "mounter.extraVolumeMounts[0].name=ca,"
+                    + "mounter.extraVolumeMounts[0].mountPath=/ca"))
+        .containsSubsequence(
+            "serviceAccountName: \"s3\"",
+            "env: [{\"name\":\"A\",\"value\":\"b\"}]",
+            "volumeMounts:",
+            "- {\"mountPath\":\"/ca\",\"name\":\"ca\"}",
+            "volumes:",
+            "- {\"configMap\":{\"name\":\"c\"},\"name\":\"ca\"}");
+  }
+
   @Test
   void an_open_cluster_needs_no_secret() {
     assertThat(
