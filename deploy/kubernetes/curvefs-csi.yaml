@@ -112,6 +112,8 @@ spec:
       # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
+      # A mount sees the groups, capabilities and signals only of callers in its own pid namespace or below.
+      hostPID: true
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: [{"operator":"Exists"}]
       containers:

@@ -229,7 +229,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
     }
   }
 
-  /** Replaces {@code curvefs umount}, which cannot wait for a process that it does not see. */
+  /** Replaces {@code curvefs umount}, which cannot wait for a process that it may not see. */
   private static void unmountInOtherContainer(CsiVolumeHandle handle, MountEntry mounted)
       throws IOException {
     if (MountControlClient.containing(mounted.point())

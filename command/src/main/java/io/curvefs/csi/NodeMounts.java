@@ -34,9 +34,11 @@ final class NodeMounts {
 
   /**
    * Returns whether this container has the supervisor or the worker of the mount at a staging path.
+   * The processes of other containers are visible too, because the pod has {@code hostPID}.
    */
   static boolean runsHere(Path staging) {
     return ProcessHandle.allProcesses()
+        .filter(MountTable::isSharedWith)
         .anyMatch(
             process -> {
               List<String> words = commandLine(process);

@@ -1,6 +1,7 @@
 package io.curvefs.cli.mount;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.localcluster.CurvefsHome;
 import java.io.IOException;
@@ -25,6 +26,7 @@ final class MountProcessFinder {
    */
   static Optional<ProcessHandle> of(Path mountPoint) {
     return ProcessHandle.allProcesses()
+        .filter(MountTable::isSharedWith)
         .filter(process -> mounts(PROC.resolve(Long.toString(process.pid())), mountPoint))
         .max(Comparator.comparing(process -> process.info().startInstant().orElse(Instant.MIN)));
   }
@@ -74,17 +76,11 @@ final class MountProcessFinder {
       return command > 0
           && command < words.size()
           && words.get(command).equals("mount")
-          && sharesMountNamespace(process)
           && words.subList(command + 1, words.size()).stream()
               .anyMatch(word -> resolvesTo(word, process, mountPoint));
     } catch (IOException e) {
       return false; // the process has exited or belongs to another user
     }
-  }
-
-  private static boolean sharesMountNamespace(Path process) throws IOException {
-    return Files.readSymbolicLink(process.resolve("ns/mnt"))
-        .equals(Files.readSymbolicLink(PROC.resolve("self/ns/mnt")));
   }
 
   /**

@@ -6,7 +6,7 @@ import java.util.stream.Stream;
 /**
  * How a client host mounts the file system.
  *
- * @param ownPidNamespace as in Kubernetes, where the mount sees pid 0 for every caller
+ * @param ownPidNamespace as in a container, where the mount sees pid 0 for every caller
  */
 record MountConfig(String host, List<String> options, boolean ownPidNamespace) {
   static MountConfig of(String host) {

@@ -32,6 +32,9 @@ class CsiTest {
   private static final Duration SOON = Duration.ofMinutes(2);
   private static final long MIB = 1 << 20;
 
+  /** Root with the capabilities for files that a container has by default. */
+  private static final String ROOT = "--bounding-set -all,+chown,+dac_override,+fowner,+fsetid";
+
   private static String fileSystem;
   private static String token;
   private static KubeNode node;
@@ -116,6 +119,64 @@ class CsiTest {
   }
 
   @Test
+  void a_mount_sees_the_groups_and_capabilities_of_a_pod() throws IOException {
+    Kubelet.Claim claim = kubelet.stage(create("pvc-12", MIB));
+    Path target = kubelet.publish(claim, false);
+    node.runPod(target, ROOT, "touch shared; chgrp 2000 shared; chmod 2660 shared").ok();
+    assertThat(
+            node.runPod(
+                    target,
+                    "--reuid 1000 --regid 1000 --groups 2000",
+                    "echo >> shared; stat -c %a shared")
+                .ok()
+                .out())
+        .as("a member of the group keeps the setgid bit")
+        .isEqualTo("2660\n");
+
+    assertTreeCommandsNeedCapabilities(node, target, ROOT);
+    kubelet.release(claim, target);
+  }
+
+  @Test
+  @Tag("long")
+  void a_mount_that_cannot_see_its_callers_trusts_only_those_with_cap_sys_admin()
+      throws IOException {
+    try (KubeNode other = new KubeNode(SharedCluster.get());
+        Kubelet withoutSecret = new Kubelet(other, "")) {
+      other.startAlone(Files.writeString(other.state().resolveSibling("token"), token));
+      Kubelet.Claim claim = withoutSecret.stage(create("pvc-13", MIB));
+      Path target = withoutSecret.publish(claim, false);
+      assertTreeCommandsNeedCapabilities(other, target, ROOT + ",+sys_admin");
+      assertThat(
+              other
+                  .runPod(target, ROOT, "curvefs clone tree third >&2; stat -c %u third/sub/file")
+                  .ok()
+                  .out())
+          .as("a clone file by file, which the kernel checks")
+          .isEqualTo("1000\n");
+      withoutSecret.release(claim, target);
+    }
+  }
+
+  private static void assertTreeCommandsNeedCapabilities(
+      KubeNode on, Path target, String privileged) {
+    String clone =
+        """
+        mkdir -p tree/sub; touch tree/sub/file; chown -R 1000:1000 tree
+        curvefs clone tree second >&2
+        stat -c %u:%g second/sub/file
+        """;
+    assertThat(on.runPod(target, privileged, clone).ok().out()).isEqualTo("1000:1000\n");
+    Shell.Result removal =
+        on.runPod(
+            target,
+            "--bounding-set -all,+dac_read_search",
+            "curvefs remove second || ls second/sub");
+    assertThat(removal.err()).contains("no permission to remove");
+    assertThat(removal.out()).endsWith("file\n");
+  }
+
+  @Test
   void only_what_the_driver_has_made_is_deleted_and_no_link_is_followed() throws IOException {
     String id = create("pvc-2", MIB);
     assertThat(create("pvc-2", MIB))
@@ -174,8 +235,7 @@ class CsiTest {
     Path target = kubelet.publish(claim, false);
     node.runPod(target, "echo before > file").ok();
 
-    assertThat(
-            mounter.init().descendants().flatMap(process -> KubeNode.arguments(process).stream()))
+    assertThat(mounter.others().get().flatMap(process -> KubeNode.arguments(process).stream()))
         .isNotEmpty()
         .noneMatch(argument -> argument.contains(token));
     assertThat(mounter.log() + driver.log()).contains(claim.id()).doesNotContain(token);

@@ -82,7 +82,12 @@ class HelmChartTest {
         .contains("--ready-file=/tmp/ready", "[test, -e, /tmp/ready]")
         .contains("--handover-dir=/run/curvefs-csi", "mountPath: /run/curvefs-csi}")
         .contains("path: \"/run/csi.curvefs.io\"")
-        .doesNotContain("livenessProbe", "hostPID");
+        .doesNotContain("livenessProbe");
+  }
+
+  @Test
+  void the_mounter_shares_the_pid_namespace_of_the_node() {
+    assertThat(render("mounter", "")).contains("hostPID: true");
   }
 
   private static String render(String template, String values) {

@@ -108,7 +108,7 @@ final class MountControlHandler implements ControlXattrs {
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
-    if (name.startsWith(TREE_PREFIX)) {
+    if (name.startsWith(TREE_PREFIX) || name.equals(TREE_ADMIN_TICKET)) {
       if (!name.startsWith(TreeJobs.LOCATIONS)) {
         requireKnown(caller);
       }

@@ -212,6 +212,19 @@ public final class MountTable {
         .findFirst();
   }
 
+  /**
+   * Returns whether a process is in this process's mount namespace. False if it has exited or
+   * belongs to another user.
+   */
+  public static boolean isSharedWith(ProcessHandle process) {
+    try {
+      return Files.readSymbolicLink(Path.of("/proc/" + process.pid() + "/ns/mnt"))
+          .equals(Files.readSymbolicLink(Path.of("/proc/self/ns/mnt")));
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
   private static List<MountEntry> entriesOf(ProcessHandle process) {
     try {
       return entries(Path.of("/proc", "" + process.pid(), "mountinfo"));

@@ -43,11 +43,12 @@ public final class TreeJobHandle implements AutoCloseable {
   /** Leads to the directory even after it is renamed or removed. */
   private final byte[] reference;
 
-  private final String id = UUID.randomUUID().toString();
+  private final String id;
   private final byte[] statusBuffer = new byte[VALUE_BYTES_MAX];
   private volatile boolean done;
 
-  private TreeJobHandle(Path directory, int descriptor) {
+  private TreeJobHandle(Path directory, int descriptor, String id) {
+    this.id = id;
     this.directory = directory;
     this.descriptor = descriptor;
     this.reference = FileNameCodec.bytes("/proc/self/fd/" + descriptor + "\0");
@@ -59,11 +60,13 @@ public final class TreeJobHandle implements AutoCloseable {
    * @param directory a directory in a CurveFS mount
    */
   public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
+    String adminTicket = ticket(directory, TreeJobs.TREE_ADMIN_TICKET);
+    String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
     int descriptor = LIBC.open(cString(directory), PATH_ONLY_FLAGS, 0);
     if (descriptor < 0) {
       throw failure(directory, Errno.last());
     }
-    TreeJobHandle job = new TreeJobHandle(directory, descriptor);
+    TreeJobHandle job = new TreeJobHandle(directory, descriptor, id);
     int errno = job.set(TreeJobs.START, request.toByteArray());
     if (errno != 0) {
       LIBC.close(descriptor);
@@ -77,8 +80,13 @@ public final class TreeJobHandle implements AutoCloseable {
    * if the mount cannot clone in batches for this process.
    */
   public static @Nullable String ticket(Path path) throws IOException {
+    String adminTicket = ticket(path, TreeJobs.TREE_ADMIN_TICKET);
+    return adminTicket != null ? adminTicket : ticket(path, TreeJobs.TICKET);
+  }
+
+  private static @Nullable String ticket(Path path, String attribute) throws IOException {
     byte[] value = new byte[256];
-    long length = LIBC.getxattr(cString(path), TreeJobs.TICKET, value, value.length);
+    long length = LIBC.getxattr(cString(path), attribute, value, value.length);
     if (length < 0) {
       int errno = Errno.last();
       if (errno == Errno.EOPNOTSUPP

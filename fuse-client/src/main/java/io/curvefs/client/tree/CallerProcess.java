@@ -21,15 +21,20 @@ record CallerProcess(TreeCaller credentials, @Nullable ProcessHandle handle) {
   /** The position of the file system uid in the "Uid" line; see proc(5). */
   private static final int FSUID = 3;
 
-  /** Must be called while the request is pending, so that its thread id is not reused. */
-  static CallerProcess of(ControlXattrs.CallerCredentials caller, boolean acls) {
+  /**
+   * Must be called while the request is pending, so that its thread id is not reused.
+   *
+   * @param isAdmin whether the kernel has confirmed that the caller has CAP_SYS_ADMIN
+   */
+  static CallerProcess of(ControlXattrs.CallerCredentials caller, boolean isAdmin, boolean acls) {
     Path thread = Path.of("/proc", Integer.toString(caller.thread()));
     String status = read(thread.resolve("status"));
     List<String> uids = field(status, "Uid");
     if (uids.size() <= FSUID || Integer.parseUnsignedInt(uids.get(FSUID)) != caller.uid()) {
-      // Another pid namespace: as elsewhere in the mount, uid 0 counts as privileged.
+      // Another pid namespace: uid 0 proves nothing, as a container may have dropped all
+      // capabilities.
       return new CallerProcess(
-          new TreeCaller(caller.uid(), caller.gid(), null, caller.uid() == 0 ? -1 : 0, acls), null);
+          new TreeCaller(caller.uid(), caller.gid(), null, isAdmin ? -1 : 0, acls), null);
     }
     Set<Integer> groups =
         field(status, "Groups").stream()

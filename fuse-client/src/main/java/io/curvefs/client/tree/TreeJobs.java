@@ -44,6 +44,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /**
    * Returns a ticket for the inode, with which a request can name it. An inode number would not
    * prove that the caller may search the directories above it.
+   *
+   * <p>A ticket from {@link #TREE_ADMIN_TICKET} can also be used as a job id. It then proves the
+   * privileges of a caller whose process the mount cannot see.
    */
   public static final String TICKET = TREE_PREFIX + "ticket";
 
@@ -57,6 +60,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public static final int THREADS_MAX = 256;
 
   private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
+  private static final String ADMIN_TICKET_PREFIX = "admin-";
   private static final int JOBS_MAX = 256;
   private static final int TICKETS_MAX = 10_000;
 
@@ -171,13 +175,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws ErrorCodeException {
-    if (name.equals(TICKET)) {
+    boolean isAdmin = name.equals(TREE_ADMIN_TICKET);
+    if (isAdmin || name.equals(TICKET)) {
       TreeServices mount = services;
-      boolean groupsUnknown = caller.thread() == 0 && caller.uid() != 0;
-      if (mount == null || !mount.namespace().meta().supportsBatches() || groupsUnknown) {
+      boolean rightsUnknown = caller.thread() == 0 && !isAdmin;
+      if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }
-      String ticket = UUID.randomUUID().toString();
+      String ticket = (isAdmin ? ADMIN_TICKET_PREFIX : "") + UUID.randomUUID();
       tickets.put(ticket, inode);
       return ByteString.copyFromUtf8(ticket);
     }
@@ -275,10 +280,15 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (mount.namespace().state().currentRequest().isResent()) {
       throw new ErrorCodeException(ErrorCode.EBADF); // the job may have died with an earlier worker
     }
+    boolean isAdmin = id.startsWith(ADMIN_TICKET_PREFIX);
+    if (isAdmin && tickets.asMap().remove(id) == null) {
+      throw new ErrorCodeException(ErrorCode.EBADF); // an earlier worker may have issued it
+    }
     TreeJob work =
         mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
     RunningJob job =
-        new RunningJob(CallerProcess.of(caller, acls), directory, request.getThreads(), work);
+        new RunningJob(
+            CallerProcess.of(caller, isAdmin, acls), directory, request.getThreads(), work);
     if (jobs.putIfAbsent(id, job) != null) {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }

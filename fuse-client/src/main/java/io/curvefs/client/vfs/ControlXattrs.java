@@ -22,6 +22,12 @@ public interface ControlXattrs {
    */
   String TREE_PREFIX = "system.curvefs.tree.";
 
+  /**
+   * The one attribute of tree jobs in the trusted namespace, which the kernel lets a caller read
+   * only with CAP_SYS_ADMIN.
+   */
+  String TREE_ADMIN_TICKET = "trusted.curvefs.tree.ticket";
+
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
     /** The uid and gid of a caller that a mount with the option idmap cannot identify. */

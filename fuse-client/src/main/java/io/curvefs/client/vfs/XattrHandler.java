@@ -25,6 +25,8 @@ public final class XattrHandler {
       ByteString.copyFromUtf8(ControlXattrs.ANY_INODE_PREFIX);
 
   private static final ByteString TREE = ByteString.copyFromUtf8(ControlXattrs.TREE_PREFIX);
+  private static final ByteString TREE_ADMIN_TICKET =
+      ByteString.copyFromUtf8(ControlXattrs.TREE_ADMIN_TICKET);
 
   /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
@@ -44,6 +46,7 @@ public final class XattrHandler {
 
   private boolean isControl(InodeId inode, ByteString name) {
     return name.startsWith(TREE)
+        || name.equals(TREE_ADMIN_TICKET)
         || (name.startsWith(CONTROL)
             && (inode.equals(options.root()) || name.startsWith(ANYWHERE)));
   }

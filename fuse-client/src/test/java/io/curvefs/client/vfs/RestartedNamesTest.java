@@ -213,6 +213,22 @@ class RestartedNamesTest extends OnLocalMount {
   }
 
   @Test
+  void a_tree_job_is_not_started_with_an_admin_ticket_of_an_earlier_worker() throws Exception {
+    RootCredentials caller = new RootCredentials(0, 0, 0);
+    ByteString copy =
+        TreeRequest.newBuilder()
+            .setThreads(1)
+            .setCopy(CopyTree.getDefaultInstance())
+            .build()
+            .toByteString();
+    try (TreeJobs jobs = new TreeJobs(false, false)) {
+      jobs.serve(new TreeServices(mount.namespace, vfs));
+      assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "admin-1", copy)))
+          .isEqualTo(ErrorCode.EBADF);
+    }
+  }
+
+  @Test
   void a_tree_job_prevents_an_upgrade_and_is_not_started_twice() throws Exception {
     RootCredentials caller = new RootCredentials(0, 0, 0);
     ByteString copy =
