@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import java.util.stream.Stream;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
@@ -28,9 +29,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reclaims the overwritten data in a chunk. A chunk with many extents is rewritten as one slice if
- * that needs far fewer extents. Otherwise, if whole objects are hidden, the extents are trimmed to
- * their visible parts, which copies no data. Extents added concurrently still take precedence.
+ * Merges small extents and reclaims the overwritten data in a chunk. In a chunk with many extents,
+ * those that {@link ExtentMergePlan} selects are rewritten as one slice if that leaves far fewer
+ * extents. Otherwise, if whole objects are hidden, the extents are trimmed to their visible parts,
+ * which copies no data. Extents added concurrently still take precedence.
  * Imported data is never copied, so metaservers do not contact import sources. Single-threaded.
  *
  * <p>The new slice is registered as garbage before it is written, and unregistered by the entry
@@ -75,36 +77,23 @@ final class ChunkCompactor {
         ImportedExtents.own(VisibleExtents.of(chunk.getExtentsList()).flattened());
     List<Extent> underlay = ImportedExtents.underlay(chunk.getExtentsList());
     Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
-    boolean many = chunk.getExtentsCount() >= EXTENTS_MIN;
-    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
-    boolean isWorthCopying = bytes <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT;
-    int extentsAfter = underlay.size() + contiguousRanges(visible);
-    if (many && isWorthCopying && 2 * extentsAfter <= chunk.getExtentsCount()) {
-      rewrite(work, visible);
-    } else if (!ReferencedObjectSet.of(visible)
-        .equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
+    if (chunk.getExtentsCount() >= EXTENTS_MIN) {
+      ExtentMergePlan plan = ExtentMergePlan.of(visible);
+      if (plan.copiedBytes() <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT
+          && 2 * (underlay.size() + plan.extentsAfter()) <= chunk.getExtentsCount()) {
+        rewrite(work, plan);
+        return;
+      }
+    }
+    if (!ReferencedObjectSet.of(visible).equals(ReferencedObjectSet.of(chunk.getExtentsList()))) {
       work.replace(visible, NO_RESERVATION);
     }
   }
 
-  /**
-   * Returns the number of contiguous data ranges, the fewest extents that a rewrite can leave.
-   * Ignoring it would make each change to a sparse chunk trigger a full copy.
-   */
-  private static int contiguousRanges(List<Extent> visible) {
-    int count = 0;
-    int end = -1;
-    for (Extent piece : visible) {
-      count += piece.getChunkOffset() == end ? 0 : 1;
-      end = piece.getChunkOffset() + piece.getLength();
-    }
-    return count;
-  }
-
-  /** Copies the visible data into a new slice. */
-  private void rewrite(Compaction work, List<Extent> visible) throws IOException {
-    if (visible.isEmpty()) {
-      work.replace(List.of(), NO_RESERVATION);
+  /** Copies the selected extents into a new slice. */
+  private void rewrite(Compaction work, ExtentMergePlan plan) throws IOException {
+    if (plan.copied().isEmpty()) {
+      work.replace(plan.kept(), NO_RESERVATION);
       return;
     }
     long reserved = work.reserve();
@@ -117,16 +106,16 @@ final class ChunkCompactor {
     boolean mayBeCommitted = false;
     try {
       SliceId slice = SliceId.of(work.group.id(), reserved, WallClock.SYSTEM.idSeconds());
-      List<Extent> placed = SliceCopier.remap(visible, slice);
+      List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
       if (work.preregisterAsGarbage(placed, reserved)) {
         copy.write(
             stores.of(work.fileSystem),
             work.fileSystem.getUuid(),
-            visible,
+            plan.copied(),
             slice,
             work::requireLeadership);
         mayBeCommitted = true;
-        work.replace(placed, reserved);
+        work.replace(Stream.concat(plan.kept().stream(), placed.stream()).toList(), reserved);
         mayBeCommitted = false;
       }
     } finally {

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.gc;
 
+import java.util.Arrays;
+import java.util.Random;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -55,6 +57,11 @@ class ChunkCompactorTest {
 
   @TempDir Path directory;
   private LocalGroup local;
+  private int slices;
+
+  /** Bytes that the compactor has read and written. */
+  private long traffic;
+
   private final MemoryObjectStore bucket = new MemoryObjectStore();
 
   /** What happens when the compactor has written an object. */
@@ -71,6 +78,7 @@ class ChunkCompactorTest {
       new ObjectStore() {
         @Override
         public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+          traffic += body.stream().mapToLong(ByteBuffer::remaining).sum();
           CompletableFuture<Void> put = bucket.put(key, body);
           try {
             whenWritten.run();
@@ -83,6 +91,7 @@ class ChunkCompactorTest {
         @Override
         public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
             throws ObjectStoreException {
+          traffic += length;
           bucket.get(key, objectLength, offset, length, into);
         }
 
@@ -135,25 +144,28 @@ class ChunkCompactorTest {
 
   /** Writes the n-th ten bytes of the file, as a client does. */
   private void commit(int n) throws Exception {
-    long slice = SliceId.of(new SessionId(1), n + 1).value();
     byte[] bytes = new byte[LENGTH];
     bytes[0] = (byte) n;
+    write(n * LENGTH, bytes);
+  }
+
+  private void write(int offset, byte[] bytes) throws Exception {
+    long slice = SliceId.of(new SessionId(1), ++slices).value();
     bucket.put(
-        ObjectKeys.block(FILE_SYSTEM.getUuid(), slice, 0, LENGTH), List.of(ByteBuffer.wrap(bytes)));
+        ObjectKeys.block(FILE_SYSTEM.getUuid(), slice, 0, bytes.length), List.of(ByteBuffer.wrap(bytes)));
     local.apply(
         Effect.newBuilder()
             .setCommitExtents(
                 CommitExtents.newBuilder()
                     .setInode(FILE.value())
-                    .setLength((n + 1L) * LENGTH)
+                    .setLength((long) offset + bytes.length)
                     .addChunks(
                         ChunkExtents.newBuilder()
                             .addExtents(
                                 Extent.newBuilder()
-                                    .setChunkOffset(n * LENGTH)
-                                    .setLength(LENGTH)
+                                    .setChunkOffset(offset).setLength(bytes.length)
                                     .setSlice(slice)
-                                    .setSliceLength(LENGTH)))));
+                                    .setSliceLength(bytes.length)))));
   }
 
   private void truncate(int length) throws Exception {
@@ -214,6 +226,59 @@ class ChunkCompactorTest {
     for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
       assertThat(bytes[i * LENGTH]).isEqualTo((byte) i);
     }
+  }
+
+  /** Reads the file from its objects, each of which is a whole slice. */
+  private byte[] contents(int length) {
+    byte[] contents = new byte[length];
+    for (Extent extent : chunk().getExtentsList()) {
+      String key = ObjectKeys.block(FILE_SYSTEM.getUuid(), extent.getSlice(), 0, extent.getSliceLength());
+      System.arraycopy(bucket.bytes(key), extent.getSliceOffset(), contents, extent.getChunkOffset(), extent.getLength());
+    }
+    return contents;
+  }
+
+  @Test
+  void small_appends_are_copied_a_logarithmic_number_of_times_and_the_large_extent_never() throws Exception {
+    int base = 3 << 20;
+    int appends = 1000;
+    int length = 100;
+    byte[] expected = new byte[base + appends * length];
+    new Random(1).nextBytes(expected);
+    truncate(0);
+    write(0, Arrays.copyOf(expected, base));
+    for (int at = base; at < expected.length; at += length) {
+      write(at, Arrays.copyOfRange(expected, at, at + length));
+      compact();
+      assertThat(chunk().getExtentsCount()).isLessThan(ChunkCompactor.EXTENTS_MIN);
+    }
+    collect();
+
+    // each append is read and written once, then once per doubling of its extent
+    assertThat(traffic).isBetween(1L, 2L * appends * length * 6);
+    assertThat(contents(expected.length)).isEqualTo(expected);
+    assertThat(bucket.keys()).isEqualTo(inUse());
+  }
+
+  @Test
+  void merges_around_kept_extents_and_holes_preserve_the_contents() throws Exception {
+    Random random = new Random(2);
+    byte[] expected = new byte[100_000];
+    truncate(0);
+    for (int i = 0; i < 400; i++) {
+      byte[] bytes = new byte[1 + random.nextInt(i % 40 == 0 ? 15_000 : 100)];
+      random.nextBytes(bytes);
+      int offset = random.nextInt(4) * 20_000 + random.nextInt(500);
+      System.arraycopy(bytes, 0, expected, offset, bytes.length);
+      write(offset, bytes);
+      if (i % 50 == 49) {
+        compact();
+        collect();
+        assertThat(contents(expected.length)).isEqualTo(expected);
+        assertThat(bucket.keys()).isEqualTo(inUse());
+      }
+    }
+    assertThat(traffic).isPositive();
   }
 
   @Test

@@ -1,0 +1,63 @@
+package io.curvefs.metaserver.gc;
+
+import io.curvefs.proto.Extent;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Selects the visible extents that a compaction merges. An extent is copied only if the merged
+ * extent is at least twice as long, so an appended byte is copied a logarithmic number of times.
+ *
+ * @param kept the extents that stay in their objects
+ * @param copied the extents to merge, in the order of their offsets
+ * @param extentsAfter the number of extents that remain, both kept and merged
+ */
+record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extentsAfter) {
+  /**
+   * Plans the merge.
+   *
+   * @param visible ordered by offset, without overlap
+   */
+  static ExtentMergePlan of(List<Extent> visible) {
+    List<Extent> kept = new ArrayList<>();
+    List<Extent> copied = new ArrayList<>();
+    int merged = 0;
+    int first = 0;
+    for (int next = 1; next <= visible.size(); next++) {
+      if (next == visible.size()
+          || visible.get(next).getChunkOffset() != end(visible.get(next - 1))) {
+        merged += select(visible.subList(first, next), kept, copied);
+        first = next;
+      }
+    }
+    return new ExtentMergePlan(kept, copied, kept.size() + merged);
+  }
+
+  /**
+   * Divides contiguous extents into kept and copied ones, and returns the number of merged extents.
+   * Each level of the recursion at least halves the bytes.
+   */
+  private static int select(List<Extent> range, List<Extent> kept, List<Extent> copied) {
+    if (range.isEmpty()) {
+      return 0;
+    }
+    int bytes = end(range.get(range.size() - 1)) - range.get(0).getChunkOffset();
+    for (int i = 0; i < range.size(); i++) {
+      if (range.get(i).getLength() > bytes / 2) {
+        int before = select(range.subList(0, i), kept, copied);
+        kept.add(range.get(i));
+        return before + select(range.subList(i + 1, range.size()), kept, copied);
+      }
+    }
+    copied.addAll(range);
+    return 1;
+  }
+
+  private static int end(Extent extent) {
+    return extent.getChunkOffset() + extent.getLength();
+  }
+
+  long copiedBytes() {
+    return copied.stream().mapToLong(Extent::getLength).sum();
+  }
+}
