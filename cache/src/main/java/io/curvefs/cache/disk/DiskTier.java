@@ -468,7 +468,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public boolean isIndexed() {
     boolean mayBeMissing =
-        Duration.between(openedAt, clock.instant()).compareTo(REOPEN_GRACE_PERIOD) < 0;
+        Duration.between(openedAt, clock.instant()).abs().compareTo(REOPEN_GRACE_PERIOD) < 0;
     return (stores.areAllOpen() || !mayBeMissing)
         && stores.all().stream().allMatch(store -> store.monitor().isComplete());
   }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -124,7 +125,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.loans = loans;
     this.nanoTime = nanoTime;
     this.quarantineReleaser = new QuarantineReleaser(nanoTime);
-    this.trash = new TrashExpiry(WallClock.SYSTEM, nanoTime);
+    this.trash = new TrashExpiry(ClockJumpFilter.SYSTEM, nanoTime);
     this.threads = threads;
   }
 

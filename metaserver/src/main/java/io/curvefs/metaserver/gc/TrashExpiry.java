@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -58,26 +59,10 @@ final class TrashExpiry {
    */
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
-  /** A larger difference means that the wall clock was reset. */
-  private static final long CLOCK_JUMP_MILLIS_MIN = TimeUnit.MINUTES.toMillis(1);
-
-  private static final long CLOCK_JUMP_DISTRUST_MILLIS = TimeUnit.DAYS.toMillis(1);
-
-  private final WallClock clock;
+  private final ClockJumpFilter clock;
   private final LongSupplier nanoTime;
   private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
   private final QueueScanner queues = new QueueScanner();
-
-  /** The trusted offset of the wall clock from the monotonic clock. */
-  private long trustedOffset;
-
-  /**
-   * The last observed offset. {@code seenSince} is the monotonic time at which it was first
-   * observed.
-   */
-  private long observedOffset;
-
-  private long seenSince;
 
   private record SearchKey(RaftGroupId group, int fileSystem, String poolSet) {}
 
@@ -95,34 +80,9 @@ final class TrashExpiry {
    *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
-  TrashExpiry(WallClock clock, LongSupplier nanoTime) {
+  TrashExpiry(ClockJumpFilter clock, LongSupplier nanoTime) {
     this.clock = clock;
     this.nanoTime = nanoTime;
-    this.seenSince = monotonicMillis();
-    this.observedOffset = clock.millis() - seenSince;
-    this.trustedOffset = observedOffset;
-  }
-
-  private long monotonicMillis() {
-    return TimeUnit.NANOSECONDS.toMillis(nanoTime.getAsLong());
-  }
-
-  /**
-   * Returns the trusted wall-clock time. A forward jump is trusted only after a day, so that a
-   * wrongly set clock does not empty the trash at once.
-   */
-  private long trustedMillis() {
-    long now = monotonicMillis();
-    long offset = clock.millis() - now;
-    if (Math.abs(offset - observedOffset) > CLOCK_JUMP_MILLIS_MIN) {
-      seenSince = now;
-      observedOffset = offset;
-    }
-    if (Math.abs(offset - trustedOffset) <= CLOCK_JUMP_MILLIS_MIN
-        || now - seenSince > CLOCK_JUMP_DISTRUST_MILLIS) {
-      trustedOffset = offset;
-    }
-    return Math.min(clock.millis(), now + trustedOffset);
   }
 
   /**
@@ -132,7 +92,7 @@ final class TrashExpiry {
    */
   boolean expire(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws ErrorCodeException {
-    long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
+    long until = clock.earliestMillis() - 1000L * fileSystem.getTrashSeconds();
     QueueScanner.QueuePage oldest =
         queues.next(
             group.id(), group.rows(), RowKeys.trashedTimes(fileSystem.getId()), INODES_PER_STEP);
@@ -208,7 +168,7 @@ final class TrashExpiry {
     long missing = Math.max(blocks * VolumeLayout.BLOCK_BYTES, trash.bytes(pool.poolSet()) / SHARE);
     TrashRowReader.TrashedInode last = after;
     for (int steps = 0; steps < STEPS_MAX && missing > 0; steps++) {
-      EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(clock.millis());
+      EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(clock.latestMillis());
       List<TrashRowReader.TrashedInode> some = trash.byAge(last, INODES_PER_STEP);
       for (TrashRowReader.TrashedInode aged : some) {
         last = aged;
@@ -217,6 +177,8 @@ final class TrashExpiry {
             && inode != null
             && hasBlocksOf(inode, pool)
             && search.mayHaveBlocks(aged.inode())) {
+          // The item may have been stamped while the clock was ahead.
+          empty.setUntil(Math.max(empty.getUntil(), inode.getTrashed().getTime()));
           add(empty, group, fileSystem, aged.inode());
           missing -= inode.getAllocated();
         }

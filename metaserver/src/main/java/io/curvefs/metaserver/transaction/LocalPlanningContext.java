@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.transaction;
 
+import io.curvefs.runtime.time.ClockJumpFilter;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -194,7 +195,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
     return Trashed.newBuilder()
         .setParent(parent.value())
         .setName(name)
-        .setTime(WallClock.SYSTEM.millis())
+        .setTime(ClockJumpFilter.SYSTEM.latestMillis())
         .setPoolSet(volumes == null ? "" : volumes.getPoolSet())
         .build();
   }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.runtime.time.ClockJumpFilter;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -110,7 +111,7 @@ class ReclamationCostTest {
                   ChangeLinks.newBuilder().setInode(id).setDelta(-1).setTrash(longAgo)));
     }
     local.apply(effects.toArray(Effect.Builder[]::new));
-    TrashExpiry expiry = new TrashExpiry(WallClock.SYSTEM, System::nanoTime);
+    TrashExpiry expiry = new TrashExpiry(ClockJumpFilter.SYSTEM, System::nanoTime);
     assertOnePass(
         RowKeys.trashedTimes(LocalGroup.FILE_SYSTEM),
         () -> expiry.expire(local.group(), local.leadership(), FILE_SYSTEM));

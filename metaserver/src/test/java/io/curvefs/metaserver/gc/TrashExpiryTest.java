@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.runtime.time.ClockJumpFilter;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
@@ -52,8 +53,9 @@ class TrashExpiryTest {
   private LocalGroup local;
   private long seconds = 100_000_000;
   private long nanos;
-  private final TrashExpiry expiry =
-      new TrashExpiry(() -> Timestamp.newBuilder().setSeconds(seconds).build(), () -> nanos);
+  private final ClockJumpFilter clock =
+      new ClockJumpFilter(() -> Timestamp.newBuilder().setSeconds(seconds).build(), () -> nanos);
+  private final TrashExpiry expiry = new TrashExpiry(clock, () -> nanos);
 
   @BeforeEach
   void start() throws Exception {
@@ -87,7 +89,7 @@ class TrashExpiryTest {
                 .setTrash(
                     Trashed.newBuilder()
                         .setParent(1)
-                        .setTime(seconds * 1000)
+                        .setTime(clock.latestMillis())
                         .setPoolSet(POOL_SET)));
   }
 
@@ -157,6 +159,8 @@ class TrashExpiryTest {
   @Test
   void after_a_clock_was_set_back_things_are_kept_for_as_long_as_before() throws Exception {
     seconds -= 100 * KEPT_SECONDS;
+    expire();
+    pass(DAY + 1); // until the new setting is trusted
     local.apply(insert(10, FileType.REGULAR), remove(10));
     pass(KEPT_SECONDS - 1);
     expire();
@@ -164,6 +168,29 @@ class TrashExpiryTest {
     pass(1);
     expire();
     assertThat(kept(10, 11)).isEmpty();
+  }
+
+  @Test
+  void a_file_removed_while_the_clock_was_behind_is_kept_for_the_whole_period() throws Exception {
+    seconds -= 30L * DAY;
+    local.apply(insert(10, FileType.REGULAR), remove(10));
+    seconds += 30L * DAY;
+    pass(KEPT_SECONDS - 1);
+    expire();
+    assertThat(kept(10, 11)).hasSize(1);
+    pass(1);
+    expire();
+    assertThat(kept(10, 11)).isEmpty();
+  }
+
+  @Test
+  void a_file_removed_while_the_clock_was_ahead_is_purged_for_space() throws Exception {
+    seconds += 30L * DAY;
+    fill(1);
+    seconds -= 30L * DAY;
+    local.leadership().space().requestTrashPurge(POOL, 1);
+    makeRoom();
+    assertThat(kept(100, 101)).isEmpty();
   }
 
   /** Files of a whole block group each, removed one after the other, beside others without any. */
