@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -137,8 +138,11 @@ public final class DumpObjectReferences {
     if ((slice & BY_LEADER) == 0) {
       sessionMax = Math.max(sessionMax, (int) (slice >>> Integer.SIZE));
     } else {
-      leaderSecondsMax =
-          Math.max(leaderSecondsMax, (int) (slice >>> LOG_INDEX_BITS) & SECONDS_MASK);
+      int seconds = (int) (slice >>> LOG_INDEX_BITS) & SECONDS_MASK;
+      // Earlier releases wrote the cap while a clock was decades ahead. It is no longer generated.
+      if (seconds < WallClock.ID_SECONDS_MAX) {
+        leaderSecondsMax = Math.max(leaderSecondsMax, seconds);
+      }
     }
   }
 

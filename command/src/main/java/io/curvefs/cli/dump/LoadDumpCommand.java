@@ -333,6 +333,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                     .setUuid(dump.header().uuid())
                     .setObjectStore(store)
                     .setCacheCluster(cacheCluster)
+                    .setSliceSecondsMin(SliceIdReuseGuard.sliceSecondsMin(dump.objects()))
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire
     try (ShutdownCloser session = new ShutdownCloser()) {

@@ -15,7 +15,9 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Ensures that the cluster never reuses a slice ID of a loaded file system, which would overwrite
- * its objects. Slice IDs derive from a session ID or from the time, and both only increase.
+ * its objects. Slice IDs derive from a session ID or from the time, and both only increase. The
+ * coordinator raises its lower bounds for both. The loader waits if the clock is only seconds
+ * behind, and skips session IDs one by one if the coordinator is too old to raise them.
  */
 final class SliceIdReuseGuard {
   /** Session IDs run ahead of the clock when many mounts start at once. */
@@ -28,8 +30,13 @@ final class SliceIdReuseGuard {
 
   private SliceIdReuseGuard() {}
 
+  /** Returns {@code CreateFsRequest.slice_seconds_min}. */
+  static int sliceSecondsMin(DumpObjectReferences objects) {
+    return objects.leaderSecondsMax() == 0 ? 0 : objects.leaderSecondsMax() + SKEW_SECONDS;
+  }
+
   /**
-   * Waits or skips session IDs until new slice IDs exceed those in the dump.
+   * Returns once new slice IDs exceed those in the dump.
    *
    * @param fileSystem must be newly created, so that its creation time is the metaservers' current
    *     time
@@ -37,16 +44,16 @@ final class SliceIdReuseGuard {
   static void require(AdminClient client, FileSystem fileSystem, DumpObjectReferences objects)
       throws IOException {
     WallClock created = fileSystem::getCreated;
-    int lateSeconds = objects.leaderSecondsMax() + SKEW_SECONDS - created.idSeconds();
-    if (objects.leaderSecondsMax() > 0 && lateSeconds > 0) {
+    int lateSeconds = sliceSecondsMin(objects) - created.idSeconds();
+    if (fileSystem.getSliceSecondsMin() == 0 && lateSeconds > 0) {
       if (lateSeconds > WAIT_SECONDS_MAX) {
         throw futureIdError(objects.leaderSecondsMax());
       }
       InterruptibleRunner.sleepUntil(System.nanoTime() + TimeUnit.SECONDS.toNanos(lateSeconds));
     }
-    for (int id = useSession(client, fileSystem);
+    for (int id = useSession(client, fileSystem, objects.sessionMax());
         id < objects.sessionMax();
-        id = useSession(client, fileSystem)) {
+        id = useSession(client, fileSystem, objects.sessionMax())) {
       if (objects.sessionMax() - id > SESSIONS_SKIPPED_MAX) {
         throw futureIdError(objects.sessionMax());
       }
@@ -54,11 +61,12 @@ final class SliceIdReuseGuard {
   }
 
   /** Opens and closes a session, and returns its ID. All later session IDs are higher. */
-  private static int useSession(AdminClient client, FileSystem fileSystem) throws IOException {
+  private static int useSession(AdminClient client, FileSystem fileSystem, int idMin) throws IOException {
     OpenSessionRequest.Builder open =
         OpenSessionRequest.newBuilder()
             .setFileSystem(fileSystem.getName())
             .setUuid(fileSystem.getUuid())
+            .setIdMin(idMin)
             .setSession(Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION));
     int id =
         client
@@ -75,7 +83,7 @@ final class SliceIdReuseGuard {
   private static IOException futureIdError(int idSeconds) {
     return new IOException(
         ("object names in the dump contain times up to %s, which is in this cluster's"
-                + " future, so new objects could reuse them: correct the metaservers' clocks, or"
+                + " future, so new objects could reuse them: upgrade the metaservers, or"
                 + " load after that time")
             .formatted(Instant.ofEpochSecond(WallClock.SECONDS_TO_2026 + idSeconds)));
   }

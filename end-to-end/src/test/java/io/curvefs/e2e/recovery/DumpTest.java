@@ -171,11 +171,7 @@ class DumpTest {
     assertThat(run(next, "dump", "kept", directory.resolve("half")).oneLineError())
         .contains("not loaded yet");
     delete(next, "kept");
-    assertThat(
-            load(next, "kept", forge(dump, text -> ahead(text, 100_000)), "--take-over")
-                .oneLineError())
-        .contains("clocks");
-    Path ahead = forge(dump, text -> ahead(text, 90));
+    Path ahead = forge(dump, text -> ahead(text, 30 * 24 * 3600));
     load(next, "kept", ahead, "--take-over").ok();
 
     assertThat(objects(old, dumped)).isEqualTo(objects).hasSize(2);

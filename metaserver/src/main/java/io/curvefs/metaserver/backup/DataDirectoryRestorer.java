@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.backup;
 
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
@@ -113,7 +114,7 @@ public final class DataDirectoryRestorer {
           stores.put(group, ReplicaRowStore.open(store, resources, damage -> {}));
         }
         for (BackupRows rows = backup.next(); rows != null; rows = backup.next()) {
-          put(Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"), rows);
+          put(Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"), rows, backup.header()::getTime);
           progress.accept(backup.position());
         }
         stores.values().forEach(ReplicaRowStore::flush);
@@ -123,12 +124,12 @@ public final class DataDirectoryRestorer {
     }
   }
 
-  private static void put(ReplicaRowStore store, BackupRows rows) {
+  private static void put(ReplicaRowStore store, BackupRows rows, WallClock taken) {
     WriteSet changes = new WriteSet(store);
     for (BackupRow row : rows.getRowsList()) {
       Row restored =
           RestoreRowTransformer.transform(
-              new Row(row.getKey().toByteArray(), row.getValue().toByteArray()));
+              new Row(row.getKey().toByteArray(), row.getValue().toByteArray()), taken);
       if (restored != null) {
         changes.put(restored.key(), restored.value());
       }

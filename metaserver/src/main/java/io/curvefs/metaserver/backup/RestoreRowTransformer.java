@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.backup;
 
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
@@ -21,14 +22,22 @@ final class RestoreRowTransformer {
 
   private RestoreRowTransformer() {}
 
-  /** Returns a backup row as it is restored, or null if it is omitted. */
-  static @Nullable Row transform(Row row) {
+  /**
+   * Returns a backup row as it is restored, or null if it is omitted.
+   *
+   * @param taken the time of the backup
+   */
+  static @Nullable Row transform(Row row, WallClock taken) {
     byte table = row.key()[0];
     if (table == CLUSTER) {
       Cluster cluster = row.parse(Cluster.parser());
+      // Session ids that were ahead of the clock must stay as far ahead. Otherwise they would
+      // continue from the backup's next id, and repeat those assigned since.
+      int ahead = cluster.getNextSession() - taken.idSeconds();
       return new Row(
           row.key(),
           cluster.toBuilder()
+              .setSessionIdOffset(Math.max(cluster.getSessionIdOffset(), ahead))
               .setRoutingEpoch(cluster.getRoutingEpoch() + ROUTING_EPOCHS)
               .clearRemovedServers()
               .clearCoordinators()

@@ -255,8 +255,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     CoordinatorOutcome outcome =
         steps.propose(
             leaderTerm,
-            CoordinatorChange.newBuilder()
-                .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted)));
+            IdFloors.create(wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()));
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());
     }

@@ -266,7 +266,7 @@ public final class CoordinatorService {
                 request.getSession().toBuilder()
                     .setFileSystem(fileSystem.getId())
                     .setSince(coordinator.now()))
-            .setIdMin(tables.haveEras() ? coordinator.idSeconds() : 0);
+            .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
     return coordinator.propose(
         leaderTerm,
         CoordinatorChange.newBuilder().setOpenSession(open),

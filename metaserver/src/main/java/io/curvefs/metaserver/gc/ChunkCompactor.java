@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import java.util.OptionalInt;
 import java.util.stream.Stream;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -97,6 +98,11 @@ final class ChunkCompactor {
       return;
     }
     long reserved = work.reserve();
+    OptionalInt seconds = CompactionSliceTime.of(work.fileSystem, WallClock.SYSTEM);
+    if (seconds.isEmpty()) {
+      log.warn("group {}: compaction postponed because this server's clock is wrong", work.group.id());
+      return;
+    }
     if (!work.leadership.tryMarkUnsettled(reserved)) {
       log.info(
           "group {}: compaction postponed until the outcome of earlier compactions is known",
@@ -105,7 +111,7 @@ final class ChunkCompactor {
     }
     boolean mayBeCommitted = false;
     try {
-      SliceId slice = SliceId.of(work.group.id(), reserved, WallClock.SYSTEM.idSeconds());
+      SliceId slice = SliceId.of(work.group.id(), reserved, seconds.getAsInt());
       List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
       if (work.preregisterAsGarbage(placed, reserved)) {
         copy.write(

@@ -59,10 +59,11 @@ public final class InitialSnapshotWriter {
       }
     }
     // Never reuse a term: terms of leaders elected after the rows were copied may still be known
-    // elsewhere.
+    // elsewhere. If an earlier restore ran with a clock that was ahead, the time alone is too low.
+    long now = Instant.now().getEpochSecond();
     StablePBMeta voted =
         StablePBMeta.newBuilder()
-            .setTerm(Math.max(term, Instant.now().getEpochSecond()))
+            .setTerm(term < now ? now : term + now)
             .setVotedfor(PeerId.emptyPeer().toString())
             .build();
     if (!new ProtoBufFile(vote.resolve(VOTE).toString()).save(voted, true)) {

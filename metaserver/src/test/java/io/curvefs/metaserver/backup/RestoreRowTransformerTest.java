@@ -1,5 +1,9 @@
 package io.curvefs.metaserver.backup;
 
+import io.curvefs.proto.Cluster;
+import java.util.Objects;
+import java.time.Instant;
+import io.curvefs.runtime.time.WallClock;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.store.RowKeys;
@@ -11,8 +15,24 @@ class RestoreRowTransformerTest {
   void a_file_is_restored_without_its_locks() {
     Row inode = new Row(RowKeys.inode(1, 2), new byte[0]);
 
-    assertThat(RestoreRowTransformer.transform(inode)).isSameAs(inode);
-    assertThat(RestoreRowTransformer.transform(new Row(RowKeys.fileLocks(1, 2), new byte[0])))
+    assertThat(RestoreRowTransformer.transform(inode, WallClock.SYSTEM)).isSameAs(inode);
+    assertThat(RestoreRowTransformer.transform(new Row(RowKeys.fileLocks(1, 2), new byte[0]), WallClock.SYSTEM))
         .isNull();
+  }
+
+  private static int restoredOffset(int nextSession, int offset, int takenSeconds) {
+    Cluster cluster = Cluster.newBuilder().setNextSession(nextSession).setSessionIdOffset(offset).build();
+    Row restored =
+        RestoreRowTransformer.transform(
+            new Row(RowKeys.cluster(), cluster.toByteArray()),
+            () -> WallClock.of(Instant.ofEpochSecond(WallClock.SECONDS_TO_2026 + takenSeconds)));
+    return Objects.requireNonNull(restored).parse(Cluster.parser()).getSessionIdOffset();
+  }
+
+  @Test
+  void session_ids_stay_as_far_ahead_of_the_clock_as_they_were() {
+    assertThat(restoredOffset(900, 0, 1000)).isZero();
+    assertThat(restoredOffset(5000, 0, 1000)).isEqualTo(4000);
+    assertThat(restoredOffset(5000, 4000, 2000)).as("restored before").isEqualTo(4000);
   }
 }

@@ -91,4 +91,13 @@ class SessionIdsTest {
     form(1);
     assertThat(tables.haveEras()).isTrue();
   }
+
+  @Test
+  void after_a_restore_they_advance_with_the_clock_from_where_they_were() throws Exception {
+    form(1);
+    WriteSet restored = new WriteSet(rows);
+    CoordinatorStateMachine.put(restored, tables.cluster().toBuilder().setSessionIdOffset(4_000));
+    rows.write(restored);
+    assertThat(IdFloors.session(tables, 0, 1_060)).isEqualTo(5_060);
+  }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.runtime.time.WallClock;
 import java.util.Arrays;
 import java.util.Random;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -279,6 +280,20 @@ class ChunkCompactorTest {
       }
     }
     assertThat(traffic).isPositive();
+  }
+
+  @Test
+  void a_loaded_file_system_gets_slice_ids_above_those_of_its_dump() throws Exception {
+    int nextMonth = WallClock.SYSTEM.idSeconds() + 30 * 24 * 3600;
+    new ChunkCompactor(fileSystem -> interrupted)
+        .compact(
+            local.group(),
+            local.leadership(),
+            FILE_SYSTEM.toBuilder().setCreated(WallClock.SYSTEM.now()).setSliceSecondsMin(nextMonth).build(),
+            new LeaderState.TouchedChunk(LocalGroup.FILE_SYSTEM, FILE, 0));
+
+    assertThat(chunk().getExtents(0).getSlice())
+        .isGreaterThan(SliceId.of(local.group().id(), 1, nextMonth).value());
   }
 
   @Test
