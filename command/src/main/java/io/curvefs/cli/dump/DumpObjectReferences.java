@@ -1,12 +1,12 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayDeque;

@@ -61,7 +61,8 @@ final class SliceIdReuseGuard {
   }
 
   /** Opens and closes a session, and returns its ID. All later session IDs are higher. */
-  private static int useSession(AdminClient client, FileSystem fileSystem, int idMin) throws IOException {
+  private static int useSession(AdminClient client, FileSystem fileSystem, int idMin)
+      throws IOException {
     OpenSessionRequest.Builder open =
         OpenSessionRequest.newBuilder()
             .setFileSystem(fileSystem.getName())

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.backup;
 
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
@@ -16,6 +15,7 @@ import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.Writer;
@@ -114,7 +114,10 @@ public final class DataDirectoryRestorer {
           stores.put(group, ReplicaRowStore.open(store, resources, damage -> {}));
         }
         for (BackupRows rows = backup.next(); rows != null; rows = backup.next()) {
-          put(Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"), rows, backup.header()::getTime);
+          put(
+              Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"),
+              rows,
+              backup.header()::getTime);
           progress.accept(backup.position());
         }
         stores.values().forEach(ReplicaRowStore::flush);

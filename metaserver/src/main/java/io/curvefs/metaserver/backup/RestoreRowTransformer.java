@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.backup;
 
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
+import io.curvefs.runtime.time.WallClock;
 import org.jspecify.annotations.Nullable;
 
 /** Transforms the rows of a backup for a restored cluster. Has no side effects. */

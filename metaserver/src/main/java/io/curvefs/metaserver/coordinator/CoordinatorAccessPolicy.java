@@ -38,7 +38,9 @@ final class CoordinatorAccessPolicy {
       case GET_ROUTING -> covers(grant, request.getGetRouting().getFileSystem(), tables);
       case LIST_FS -> covers(grant, request.getListFs().getName(), tables);
       case LIST_CLIENTS -> covers(grant, request.getListClients().getName(), tables);
-      case OPEN_SESSION -> request.getOpenSession().getIdMin() == 0 && covers(grant, request.getOpenSession().getFileSystem(), tables);
+      case OPEN_SESSION ->
+          request.getOpenSession().getIdMin() == 0
+              && covers(grant, request.getOpenSession().getFileSystem(), tables);
       case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
       case CLOSE_SESSION -> mayUse(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE -> mayChange(grant, request.getPutSource().getFileSystem(), tables);

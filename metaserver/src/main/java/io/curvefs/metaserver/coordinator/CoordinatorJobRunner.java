@@ -9,7 +9,6 @@ import io.curvefs.proto.BeginDeleteFileSystem;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
-import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.DropFileSystem;
 import io.curvefs.proto.FileSystem;

@@ -7,7 +7,9 @@ import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.time.WallClock;
 
-/** Keeps new ids above those of loaded or restored metadata, even if those are ahead of the clock. */
+/**
+ * Keeps new ids above those of loaded or restored metadata, even if those are ahead of the clock.
+ */
 final class IdFloors {
   /** Leaves a million session ids. */
   private static final int SESSION_FLOOR_MAX = (1 << 30) - (1 << 20);
@@ -27,7 +29,9 @@ final class IdFloors {
     if (requested < 0 || requested > SESSION_FLOOR_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST,
-          "session ids from " + Integer.toUnsignedString(requested) + " on would leave too few ids");
+          "session ids from "
+              + Integer.toUnsignedString(requested)
+              + " on would leave too few ids");
     }
     int byClock = Math.min(now + tables.cluster().getSessionIdOffset(), SESSION_FLOOR_MAX);
     return tables.haveEras() ? Math.max(requested, byClock) : 0;

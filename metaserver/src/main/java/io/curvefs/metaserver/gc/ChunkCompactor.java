@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import java.util.OptionalInt;
-import java.util.stream.Stream;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
@@ -26,6 +24,8 @@ import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.List;
+import java.util.OptionalInt;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,8 +33,8 @@ import org.slf4j.LoggerFactory;
  * Merges small extents and reclaims the overwritten data in a chunk. In a chunk with many extents,
  * those that {@link ExtentMergePlan} selects are rewritten as one slice if that leaves far fewer
  * extents. Otherwise, if whole objects are hidden, the extents are trimmed to their visible parts,
- * which copies no data. Extents added concurrently still take precedence.
- * Imported data is never copied, so metaservers do not contact import sources. Single-threaded.
+ * which copies no data. Extents added concurrently still take precedence. Imported data is never
+ * copied, so metaservers do not contact import sources. Single-threaded.
  *
  * <p>The new slice is registered as garbage before it is written, and unregistered by the entry
  * that uses it. So it is collected whenever it stays unused, for example because the chunk changed
@@ -100,7 +100,8 @@ final class ChunkCompactor {
     long reserved = work.reserve();
     OptionalInt seconds = CompactionSliceTime.of(work.fileSystem, WallClock.SYSTEM);
     if (seconds.isEmpty()) {
-      log.warn("group {}: compaction postponed because this server's clock is wrong", work.group.id());
+      log.warn(
+          "group {}: compaction postponed because this server's clock is wrong", work.group.id());
       return;
     }
     if (!work.leadership.tryMarkUnsettled(reserved)) {

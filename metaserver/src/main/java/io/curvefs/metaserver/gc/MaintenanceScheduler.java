@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -12,6 +11,7 @@ import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.util.Collection;

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.runtime.time.ClockJumpFilter;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -28,7 +27,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;

@@ -1,13 +1,13 @@
 package io.curvefs.metaserver.backup;
 
-import io.curvefs.proto.Cluster;
-import java.util.Objects;
-import java.time.Instant;
-import io.curvefs.runtime.time.WallClock;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.Cluster;
+import io.curvefs.runtime.time.WallClock;
+import java.time.Instant;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
 
 class RestoreRowTransformerTest {
@@ -16,12 +16,15 @@ class RestoreRowTransformerTest {
     Row inode = new Row(RowKeys.inode(1, 2), new byte[0]);
 
     assertThat(RestoreRowTransformer.transform(inode, WallClock.SYSTEM)).isSameAs(inode);
-    assertThat(RestoreRowTransformer.transform(new Row(RowKeys.fileLocks(1, 2), new byte[0]), WallClock.SYSTEM))
+    assertThat(
+            RestoreRowTransformer.transform(
+                new Row(RowKeys.fileLocks(1, 2), new byte[0]), WallClock.SYSTEM))
         .isNull();
   }
 
   private static int restoredOffset(int nextSession, int offset, int takenSeconds) {
-    Cluster cluster = Cluster.newBuilder().setNextSession(nextSession).setSessionIdOffset(offset).build();
+    Cluster cluster =
+        Cluster.newBuilder().setNextSession(nextSession).setSessionIdOffset(offset).build();
     Row restored =
         RestoreRowTransformer.transform(
             new Row(RowKeys.cluster(), cluster.toByteArray()),

@@ -1,8 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.runtime.time.WallClock;
-import java.util.Arrays;
-import java.util.Random;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -30,14 +27,17 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
@@ -153,7 +153,8 @@ class ChunkCompactorTest {
   private void write(int offset, byte[] bytes) throws Exception {
     long slice = SliceId.of(new SessionId(1), ++slices).value();
     bucket.put(
-        ObjectKeys.block(FILE_SYSTEM.getUuid(), slice, 0, bytes.length), List.of(ByteBuffer.wrap(bytes)));
+        ObjectKeys.block(FILE_SYSTEM.getUuid(), slice, 0, bytes.length),
+        List.of(ByteBuffer.wrap(bytes)));
     local.apply(
         Effect.newBuilder()
             .setCommitExtents(
@@ -164,7 +165,8 @@ class ChunkCompactorTest {
                         ChunkExtents.newBuilder()
                             .addExtents(
                                 Extent.newBuilder()
-                                    .setChunkOffset(offset).setLength(bytes.length)
+                                    .setChunkOffset(offset)
+                                    .setLength(bytes.length)
                                     .setSlice(slice)
                                     .setSliceLength(bytes.length)))));
   }
@@ -233,14 +235,21 @@ class ChunkCompactorTest {
   private byte[] contents(int length) {
     byte[] contents = new byte[length];
     for (Extent extent : chunk().getExtentsList()) {
-      String key = ObjectKeys.block(FILE_SYSTEM.getUuid(), extent.getSlice(), 0, extent.getSliceLength());
-      System.arraycopy(bucket.bytes(key), extent.getSliceOffset(), contents, extent.getChunkOffset(), extent.getLength());
+      String key =
+          ObjectKeys.block(FILE_SYSTEM.getUuid(), extent.getSlice(), 0, extent.getSliceLength());
+      System.arraycopy(
+          bucket.bytes(key),
+          extent.getSliceOffset(),
+          contents,
+          extent.getChunkOffset(),
+          extent.getLength());
     }
     return contents;
   }
 
   @Test
-  void small_appends_are_copied_a_logarithmic_number_of_times_and_the_large_extent_never() throws Exception {
+  void small_appends_are_copied_a_logarithmic_number_of_times_and_the_large_extent_never()
+      throws Exception {
     int base = 3 << 20;
     int appends = 1000;
     int length = 100;
@@ -289,7 +298,10 @@ class ChunkCompactorTest {
         .compact(
             local.group(),
             local.leadership(),
-            FILE_SYSTEM.toBuilder().setCreated(WallClock.SYSTEM.now()).setSliceSecondsMin(nextMonth).build(),
+            FILE_SYSTEM.toBuilder()
+                .setCreated(WallClock.SYSTEM.now())
+                .setSliceSecondsMin(nextMonth)
+                .build(),
             new LeaderState.TouchedChunk(LocalGroup.FILE_SYSTEM, FILE, 0));
 
     assertThat(chunk().getExtents(0).getSlice())
@@ -361,7 +373,7 @@ class ChunkCompactorTest {
                     .setLength(32 << 20)
                     .addChunks(ChunkExtents.newBuilder().addExtents(dense))));
     for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
-      commit(2 * i);
+      commit(100_000 * i); // one write per megabyte
     }
     compact();
     assertThat(chunk().getExtentsCount()).isEqualTo(ChunkCompactor.EXTENTS_MIN + 1);

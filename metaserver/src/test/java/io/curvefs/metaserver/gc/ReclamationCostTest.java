@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.runtime.time.ClockJumpFilter;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -16,7 +15,7 @@ import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.Trashed;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.runtime.time.ClockJumpFilter;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
@@ -24,6 +23,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeSet;
 import java.nio.file.Path;
