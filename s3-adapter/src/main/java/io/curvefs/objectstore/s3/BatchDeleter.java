@@ -52,18 +52,27 @@ final class BatchDeleter {
 
   private void deleteEach(List<String> keys) throws ObjectStoreException {
     for (String key : keys) {
-      calls.run(
-          "deleting '" + key + "'",
-          timeLeft -> {
-            EndpointClients now = clients.current();
-            return now.sdk()
-                .get()
-                .deleteObject(
-                    r ->
-                        r.bucket(now.bucket())
-                            .key(key)
-                            .overrideConfiguration(o -> o.apiCallTimeout(timeLeft)));
-          });
+      calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft));
+    }
+  }
+
+  /** Returns false if the store reports that the object was missing, which counts as deleted. */
+  private boolean tryOne(String key, Duration timeLeft) {
+    EndpointClients now = clients.current();
+    try {
+      now.sdk()
+          .get()
+          .deleteObject(
+              r ->
+                  r.bucket(now.bucket())
+                      .key(key)
+                      .overrideConfiguration(o -> o.apiCallTimeout(timeLeft)));
+      return true;
+    } catch (AwsServiceException e) {
+      if (S3FailureClassifier.isMissingObject(e)) {
+        return false;
+      }
+      throw e;
     }
   }
 

@@ -90,6 +90,11 @@ final class S3FailureClassifier {
     return !isOverload(status, code(response)) && Set.of(400, 405, 411, 501).contains(status);
   }
 
+  /** Whether a delete failed only because the object is missing, as on Google Cloud Storage. */
+  static boolean isMissingObject(AwsServiceException response) {
+    return code(response).equals("NoSuchKey");
+  }
+
   /**
    * Whether an attempt ended without a response, because the call or the wait for a connection
    * timed out.

@@ -174,7 +174,7 @@ class S3FaultsTest {
   @EnumSource(
       value = Fault.class,
       mode = EnumSource.Mode.EXCLUDE,
-      names = {"NOT_IMPLEMENTED_501", "MISSING_MD5_400"})
+      names = {"NOT_IMPLEMENTED_501", "MISSING_MD5_400", "NO_SUCH_KEY_404"})
   void a_whole_get_that_meets_a_fault_twice_returns_good_bytes_the_third_time(Fault fault)
       throws Exception {
     store.putAndWait("block", pages());
@@ -370,6 +370,14 @@ class S3FaultsTest {
     for (String key : List.of("x-a", "x-b", "x-c")) {
       assertThat(store.list(key, null, 1).objects()).isEmpty();
     }
+  }
+
+  @Test
+  void a_404_for_a_single_delete_counts_as_deleted() throws Exception {
+    proxy.inject(Fault.NO_SUCH_KEY_404, 1);
+    store.delete(List.of("missing"));
+    assertThat(proxy.fired(Fault.NO_SUCH_KEY_404)).isEqualTo(1);
+    assertThat(proxy.forwarded()).isZero();
   }
 
   @Test

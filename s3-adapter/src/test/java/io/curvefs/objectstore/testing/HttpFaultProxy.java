@@ -42,6 +42,8 @@ public final class HttpFaultProxy implements AutoCloseable {
     NOT_IMPLEMENTED_501("501 Not Implemented", "NotImplemented"),
     /** Answers 400 instead of forwarding, as stores do that want Content-MD5. */
     MISSING_MD5_400("400 Bad Request", "InvalidRequest"),
+    /** Answers 404 instead of forwarding, as Google Cloud Storage does for a missing object. */
+    NO_SUCH_KEY_404("404 Not Found", "NoSuchKey"),
     /** Takes the request's head and says nothing until {@link HttpFaultProxy#close}. */
     HANG,
     /** Lets half of the body pass, then nothing until {@link HttpFaultProxy#close}. */
