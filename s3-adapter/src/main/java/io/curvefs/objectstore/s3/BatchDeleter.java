@@ -3,9 +3,16 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.S3ClientProvider.EndpointClients;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.Delete;
 import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
@@ -13,22 +20,31 @@ import software.amazon.awssdk.services.s3.model.S3Error;
 
 /**
  * Deletes up to 1,000 objects per request. Keys that fail in a batch, and all keys on a store that
- * does not support batch deletes, are deleted individually, each with its own retries and a
- * specific error.
+ * does not support batch deletes, are deleted individually and in parallel, each with its own
+ * retries and a specific error.
  */
 final class BatchDeleter {
 
   private static final int BATCH_KEYS_MAX = 1000;
+  private static final int PARALLEL_DELETES_MAX = 16;
 
   private final S3ClientProvider clients;
   private final S3CallExecutor calls;
+  private final ExecutorService threads;
+  private final int parallelDeletes;
 
   /** Set once the store has rejected a batch request; no further batches are attempted. */
   private volatile boolean oneByOne;
 
-  BatchDeleter(S3ClientProvider clients, S3CallExecutor calls) {
+  BatchDeleter(
+      S3ClientProvider clients,
+      S3CallExecutor calls,
+      ExecutorService threads,
+      S3ConnectionLimits limits) {
     this.clients = clients;
     this.calls = calls;
+    this.threads = threads;
+    this.parallelDeletes = Math.min(PARALLEL_DELETES_MAX, limits.concurrentReadsMax());
   }
 
   void delete(Collection<String> keys) throws ObjectStoreException {
@@ -50,9 +66,54 @@ final class BatchDeleter {
     oneByOne = left.isEmpty();
   }
 
+  /** Deletes on the calling thread and on helper threads. The first failure stops them all. */
   private void deleteEach(List<String> keys) throws ObjectStoreException {
-    for (String key : keys) {
-      calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft));
+    Queue<String> left = new ConcurrentLinkedQueue<>(keys);
+    List<Future<?>> helpers = startHelpers(left, Math.min(parallelDeletes, keys.size()) - 1);
+    try {
+      drain(left);
+      for (Future<?> helper : helpers) {
+        helper.get();
+      }
+    } catch (ExecutionException e) {
+      if (e.getCause() instanceof ObjectStoreException failure) {
+        throw failure;
+      }
+      throw new IllegalStateException("a delete failed unexpectedly", e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw ObjectStoreException.interrupted("deleting " + keys.size() + " objects", e);
+    } finally {
+      left.clear();
+      helpers.forEach(helper -> helper.cancel(true));
+    }
+  }
+
+  private List<Future<?>> startHelpers(Queue<String> left, int count) {
+    List<Future<?>> helpers = new ArrayList<>();
+    try {
+      while (helpers.size() < count) {
+        helpers.add(
+            threads.submit(
+                () -> {
+                  drain(left);
+                  return null;
+                }));
+      }
+    } catch (RejectedExecutionException | OutOfMemoryError e) {
+      // The store is closed or the host's thread limit is reached: the caller takes the keys.
+    }
+    return helpers;
+  }
+
+  private void drain(Queue<String> left) throws ObjectStoreException {
+    try {
+      for (String next = left.poll(); next != null; next = left.poll()) {
+        String key = next;
+        calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft));
+      }
+    } finally {
+      left.clear();
     }
   }
 

@@ -65,7 +65,7 @@ public final class S3ObjectStore implements ObjectStore {
     this.calls =
         new S3CallExecutor(
             new S3FailureClassifier(clients, limits), limits, metrics, watch, threads, timer);
-    this.batchDelete = new BatchDeleter(clients, calls);
+    this.batchDelete = new BatchDeleter(clients, calls, threads, limits);
     timer.scheduleWithFixedDelay(watch::check, 1, 1, TimeUnit.SECONDS);
     long millis =
         Math.max(

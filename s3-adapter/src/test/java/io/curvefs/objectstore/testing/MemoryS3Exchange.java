@@ -212,7 +212,8 @@ final class MemoryS3Exchange {
   }
 
   void fail(S3ErrorResponse error) throws IOException {
-    send(error.status(), "<Error>" + element("Code", error.code()) + "</Error>");
+    String message = error.text().isEmpty() ? "" : element("Message", error.text());
+    send(error.status(), "<Error>" + element("Code", error.code()) + message + "</Error>");
   }
 
   private void send(int status, String xml) throws IOException {

@@ -4,16 +4,27 @@ package io.curvefs.objectstore.testing;
 public final class S3ErrorResponse extends RuntimeException {
   private final int status;
   private final String code;
+  private final String text;
 
   /** Creates a response such as 503 and {@code SlowDown}. */
   public S3ErrorResponse(int status, String code) {
+    this(status, code, "");
+  }
+
+  /** Creates a response with the text of its {@code Message} element. */
+  public S3ErrorResponse(int status, String code, String text) {
     super(status + " " + code);
+    this.text = text;
     this.status = status;
     this.code = code;
   }
 
   int status() {
     return status;
+  }
+
+  String text() {
+    return text;
   }
 
   String code() {
