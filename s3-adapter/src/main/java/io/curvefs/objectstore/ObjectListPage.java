@@ -30,6 +30,7 @@ public record ObjectListPage(List<ListedObject> objects, boolean more) {
    * @param key the full key
    * @param bytes the object's size
    * @param modified when the store received it, by the store's clock
+   * @param archived whether it is in an archive storage class; it may have been restored
    */
-  public record ListedObject(String key, long bytes, Instant modified) {}
+  public record ListedObject(String key, long bytes, Instant modified, boolean archived) {}
 }

@@ -21,6 +21,10 @@ public final class ObjectStoreException extends IOException {
     NO_SUCH_BUCKET,
     /** Credentials are missing or wrong, or do not permit the operation. */
     ACCESS_DENIED,
+    /** The store has no space left. */
+    FULL,
+    /** The quota of the bucket or of its owner is exceeded. */
+    OVER_QUOTA,
     /** No connection could be established or kept, after all retries. */
     UNREACHABLE,
     /** The store returned server errors, throttled the client or timed out, after all retries. */

@@ -53,7 +53,9 @@ public final class ObjectIntegrityCheck {
     /** Its length differs from the one in its key. */
     WRONG_LENGTH,
     /** Its data does not match its checksum. */
-    CORRUPT
+    CORRUPT,
+    /** It cannot be read until it is restored from an archive storage class. */
+    ARCHIVED
   }
 
   /**
@@ -92,12 +94,20 @@ public final class ObjectIntegrityCheck {
   private enum ObjectCheckState {
     LISTED,
     NEEDED,
+    /** Listed in an archive storage class. Only a read tells whether it has been restored. */
+    LISTED_IN_ARCHIVE,
+    NEEDED_IN_ARCHIVE,
     GONE,
-    CORRUPT
+    CORRUPT,
+    ARCHIVED
   }
 
   private record SuspectObject(
-      InodeId file, int index, boolean shared, DataObjectKey object, boolean corrupt) {}
+      InodeId file,
+      int index,
+      boolean shared,
+      DataObjectKey object,
+      @Nullable DamageKind readProblem) {}
 
   /**
    * The result of rechecking a suspect object.
@@ -150,9 +160,14 @@ public final class ObjectIntegrityCheck {
       while (runs.hasNext()) {
         String after = runs.lastKey();
         ListedObjects<ObjectCheckState> run =
-            runs.next(ObjectCheckState.class, item -> ObjectCheckState.LISTED);
+            runs.next(
+                ObjectCheckState.class,
+                item ->
+                    item.archived() && !readsBytes
+                        ? ObjectCheckState.LISTED_IN_ARCHIVE
+                        : ObjectCheckState.LISTED);
         compare(run, after, runs.hasNext() ? runs.lastKey() : null, threads);
-        if (readsBytes && !readAll(run, threads)) {
+        if (!(readsBytes ? readAll(run, threads) : probeArchived(run, threads))) {
           findOwners(run, threads);
         }
       }
@@ -181,14 +196,17 @@ public final class ObjectIntegrityCheck {
             String key = ObjectKeys.block(object);
             if (key.compareTo(after) > 0 && (last == null || key.compareTo(last) <= 0)) {
               count(object);
-              suspect(chunk, object, false);
+              suspect(chunk, object, null);
             }
           } else if (run.bytes(at) != object.blockLength()) {
             count(object);
-            suspect(chunk, object, false);
+            suspect(chunk, object, null);
           } else if (run.mark(at) == ObjectCheckState.LISTED) {
             count(object);
             run.mark(at, ObjectCheckState.NEEDED);
+          } else if (run.mark(at) == ObjectCheckState.LISTED_IN_ARCHIVE) {
+            count(object);
+            run.mark(at, ObjectCheckState.NEEDED_IN_ARCHIVE);
           }
         });
   }
@@ -199,10 +217,13 @@ public final class ObjectIntegrityCheck {
         threads,
         (chunk, object) -> {
           int at = run.find(object);
-          if (at >= 0
-              && (run.mark(at) == ObjectCheckState.GONE
-                  || run.mark(at) == ObjectCheckState.CORRUPT)) {
-            suspect(chunk, object, run.mark(at) == ObjectCheckState.CORRUPT);
+          if (at >= 0) {
+            switch (run.mark(at)) {
+              case GONE -> suspect(chunk, object, null);
+              case CORRUPT -> suspect(chunk, object, DamageKind.CORRUPT);
+              case ARCHIVED -> suspect(chunk, object, DamageKind.ARCHIVED);
+              default -> {} // no read has failed
+            }
           }
         });
   }
@@ -212,14 +233,14 @@ public final class ObjectIntegrityCheck {
     bytes += object.blockLength();
   }
 
-  private void suspect(ScannedChunk chunk, DataObjectKey object, boolean corrupt) {
+  private void suspect(ScannedChunk chunk, DataObjectKey object, @Nullable DamageKind readProblem) {
     suspects.add(
         new SuspectObject(
             new InodeId(chunk.getInode()),
             chunk.getIndex(),
             chunk.getChunk().getShared(),
             object,
-            corrupt));
+            readProblem));
   }
 
   /** Visits each object that is needed to read a chunk. */
@@ -286,7 +307,7 @@ public final class ObjectIntegrityCheck {
     if (length != suspect.object.blockLength()) {
       return new RecheckResult(suspect, DamageKind.WRONG_LENGTH, length);
     }
-    return new RecheckResult(suspect, suspect.corrupt ? DamageKind.CORRUPT : null, length);
+    return new RecheckResult(suspect, suspect.readProblem, length);
   }
 
   private Optional<DamagedObject> stillNeeded(RecheckResult rechecked) throws IOException {
@@ -341,6 +362,26 @@ public final class ObjectIntegrityCheck {
     return run.marked(ObjectCheckState.NEEDED).length == needed.length;
   }
 
+  /** Reads a byte of each referenced object in an archive class; returns whether all succeed. */
+  private boolean probeArchived(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+      throws IOException {
+    int[] archived = run.marked(ObjectCheckState.NEEDED_IN_ARCHIVE);
+    long[] probed = {0};
+    ObjectStoreCallPool.OrderedPipeline<ObjectReadResult> line =
+        threads
+        .new OrderedPipeline<>(
+            read -> {
+              run.mark(read.at, read.state);
+              progress.show("checking archived objects", ++probed[0], archived.length);
+            });
+    for (int at : archived) {
+      DataObjectKey object = run.block(at);
+      line.add(() -> new ObjectReadResult(at, readInto(object, ByteBuffer.allocate(1))));
+    }
+    line.finish();
+    return Arrays.stream(archived).allMatch(at -> run.mark(at) == ObjectCheckState.NEEDED);
+  }
+
   /**
    * Reads one object and verifies its checksum.
    *
@@ -354,17 +395,32 @@ public final class ObjectIntegrityCheck {
       buffer = ByteBuffer.allocate(length);
     }
     try {
-      store.get(ObjectKeys.block(object), length, 0, length, List.of(buffer.slice(0, length)));
+      return readInto(object, buffer.slice(0, length));
+    } finally {
+      buffers.add(buffer);
+    }
+  }
+
+  /** Fills the buffer from the start of the object. */
+  private ObjectCheckState readInto(DataObjectKey object, ByteBuffer into) throws IOException {
+    try {
+      store.get(ObjectKeys.block(object), object.blockLength(), 0, into.remaining(), List.of(into));
       return ObjectCheckState.NEEDED;
     } catch (ObjectStoreException e) {
       return switch (e.kind()) {
         case NOT_FOUND -> ObjectCheckState.GONE;
         case CORRUPT -> ObjectCheckState.CORRUPT;
-        case NO_SUCH_BUCKET, ACCESS_DENIED, UNREACHABLE, OVERLOADED, REJECTED, CHANGED, ARCHIVED ->
+        case ARCHIVED -> ObjectCheckState.ARCHIVED;
+        case NO_SUCH_BUCKET,
+            ACCESS_DENIED,
+            UNREACHABLE,
+            OVERLOADED,
+            REJECTED,
+            CHANGED,
+            FULL,
+            OVER_QUOTA ->
             throw e;
       };
-    } finally {
-      buffers.add(buffer);
     }
   }
 }

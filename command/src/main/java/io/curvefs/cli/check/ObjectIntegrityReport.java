@@ -142,6 +142,12 @@ record ObjectIntegrityReport(
               + " backup or an older object version, or rewrite those files%n",
           fileSystem, findings.damaged());
     }
+    if (findings.damages().stream()
+        .anyMatch(damage -> damage.problem() == ObjectIntegrityCheck.DamageKind.ARCHIVED)) {
+      System.out.println(
+          "archived objects are not lost: restore them in the object store, copy them to a"
+              + " readable storage class, and remove the lifecycle rule that archived them");
+    }
     imports.printFixes();
   }
 
@@ -152,6 +158,7 @@ record ObjectIntegrityReport(
           "has %d bytes instead of %d"
               .formatted(damage.foundBytes(), damage.object().blockLength());
       case CORRUPT -> "does not match its checksum";
+      case ARCHIVED -> "is archived";
     };
   }
 }

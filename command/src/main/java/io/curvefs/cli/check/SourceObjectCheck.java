@@ -230,7 +230,14 @@ final class SourceObjectCheck {
       case CHANGED -> Optional.of(SourceProblem.CHANGED);
       case NOT_FOUND -> Optional.of(SourceProblem.MISSING);
       case ARCHIVED -> Optional.of(SourceProblem.ARCHIVED);
-      case NO_SUCH_BUCKET, ACCESS_DENIED, UNREACHABLE, OVERLOADED, CORRUPT, REJECTED ->
+      case NO_SUCH_BUCKET,
+          ACCESS_DENIED,
+          UNREACHABLE,
+          OVERLOADED,
+          CORRUPT,
+          REJECTED,
+          FULL,
+          OVER_QUOTA ->
           Optional.empty();
     };
   }

@@ -10,7 +10,13 @@ import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.io.IOException;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
@@ -72,6 +78,52 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
         .extracting(
             ObjectIntegrityCheck.DamagedObject::file, ObjectIntegrityCheck.DamagedObject::problem)
         .containsExactly(tuple(file, DamageKind.CORRUPT), tuple(clone, DamageKind.CORRUPT));
+  }
+
+  @Test
+  void archived_objects_are_reported_with_all_their_files_until_they_are_restored()
+      throws IOException {
+    byte[] content = random(1, 900);
+    InodeId file = write(root, "file", content);
+    InodeId clone = cloneTo(file, root, "clone");
+    try (MemoryS3Server s3 = MemoryS3Server.start();
+        ObjectStore archive =
+            S3ObjectStore.open(s3.location("cold"), S3ConnectionLimits.DEFAULTS)) {
+      s3.bucket("cold").putArchived(keysOf(file).get(0), content, "GLACIER");
+      // Intelligent-Tiering does not show in listings that an object is archived.
+      ObjectStore tiered = combined(store, archive);
+      for (List<ObjectIntegrityCheck.DamagedObject> found :
+          List.of(damages(archive, false), damages(archive, true), damages(tiered, true))) {
+        assertThat(found)
+            .extracting(
+                ObjectIntegrityCheck.DamagedObject::file,
+                ObjectIntegrityCheck.DamagedObject::problem)
+            .containsExactly(tuple(file, DamageKind.ARCHIVED), tuple(clone, DamageKind.ARCHIVED));
+      }
+      // A restored object keeps its storage class.
+      assertThat(damages(combined(archive, store), false)).isEmpty();
+    }
+  }
+
+  private List<ObjectIntegrityCheck.DamagedObject> damages(ObjectStore bucket, boolean read)
+      throws IOException {
+    return new ObjectIntegrityCheck(reads, bucket, read, TaskProgressListener.NONE).run().damages();
+  }
+
+  /** Returns a store that takes its listings from one store and its objects from another. */
+  private static ObjectStore combined(ObjectStore listings, ObjectStore objects) {
+    return (ObjectStore)
+        Proxy.newProxyInstance(
+            ObjectStore.class.getClassLoader(),
+            new Class<?>[] {ObjectStore.class},
+            (proxy, method, arguments) -> {
+              try {
+                return method.invoke(
+                    method.getName().equals("list") ? listings : objects, arguments);
+              } catch (InvocationTargetException e) {
+                throw e.getCause();
+              }
+            });
   }
 
   @Test

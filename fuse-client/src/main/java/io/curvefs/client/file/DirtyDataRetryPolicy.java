@@ -1,6 +1,8 @@
 package io.curvefs.client.file;
 
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
@@ -36,6 +38,20 @@ public final class DirtyDataRetryPolicy {
               true;
           default -> false;
         };
+  }
+
+  /** Returns what callers get while a failure keeps data dirty: ENOSPC, EDQUOT or EIO. */
+  public static ErrorCode errorCodeOf(Throwable failure) {
+    for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+      if (cause instanceof ObjectStoreException store) {
+        return switch (store.kind()) {
+          case FULL -> ErrorCode.ENOSPC;
+          case OVER_QUOTA -> ErrorCode.EDQUOT;
+          default -> ErrorCode.EIO;
+        };
+      }
+    }
+    return ErrorCode.EIO;
   }
 
   /** Starts the next, longer pause. Failures during a pause count as one. */

@@ -62,6 +62,10 @@ public final class DirtyMemoryLimiter {
   @GuardedBy("this")
   private long stalls;
 
+  /** What waiting writers get for the last of the {@link #stalls}. */
+  @GuardedBy("this")
+  private ErrorCode stallErrorCode = ErrorCode.EIO;
+
   /** The writers with dirty data, least recently written first. */
   @GuardedBy("this")
   private final Set<DirtyFile> writers = new LinkedHashSet<>();
@@ -134,8 +138,8 @@ public final class DirtyMemoryLimiter {
   /**
    * Acquires pages for a write, waiting until enough are free.
    *
-   * @throws IOException EIO on timeout, or if every upload that could free pages has {@link
-   *     #failed}
+   * @throws IOException EIO on timeout; the error code of the last failure if every upload that
+   *     could free pages has {@link #failed}
    */
   public Deque<BufferPage> acquire(int count) throws IOException {
     reserve(count);
@@ -191,7 +195,8 @@ public final class DirtyMemoryLimiter {
     long left = deadline - nanoTime.getAsLong();
     if (left <= 0 || stalls != stallsBefore) {
       throw new ErrorCodeException(
-          ErrorCode.EIO, "the write buffer is full and cannot be flushed: the log has the cause");
+          stalls != stallsBefore ? stallErrorCode : ErrorCode.EIO,
+          "the write buffer is full and cannot be flushed: the log has the cause");
     }
     try {
       TimeUnit.NANOSECONDS.timedWait(this, left);
@@ -224,7 +229,7 @@ public final class DirtyMemoryLimiter {
       }
     } catch (ErrorCodeException e) {
       log.warn("cannot upload dirty data yet: {}", e.getMessage());
-      failed(0);
+      failed(0, ErrorCode.EIO);
     }
   }
 
@@ -247,11 +252,13 @@ public final class DirtyMemoryLimiter {
    *
    * @param count the pages in flight that have failed for the first time; {@link #retried} must
    *     follow
+   * @param errorCode what those writers get
    */
-  public synchronized void failed(int count) {
+  public synchronized void failed(int count, ErrorCode errorCode) {
     pagesFailing += count;
     if (pagesFailing == pagesSending) {
       stalls++;
+      stallErrorCode = errorCode;
     }
     notifyAll();
   }

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.SliceUploader.SliceUpload;
 import io.curvefs.client.meta.Attributes;
@@ -217,7 +218,7 @@ final class CopyBatcher {
         copy.job.checkCancelled();
       } catch (ExecutionException e) {
         throw new ErrorCodeException(
-            ErrorCode.EIO,
+            DirtyDataRetryPolicy.errorCodeOf(e),
             "an upload failed: " + Objects.requireNonNullElse(e.getCause(), e).getMessage());
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();

@@ -7,6 +7,7 @@ import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.meta.HeldFileLocks;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
@@ -24,9 +25,11 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Data that write accepted becomes durable, or every later write, fsync and close fails. */
@@ -114,6 +117,49 @@ class DirtyDataTest extends WritebackFixture {
     write(content, 0, content.length);
     awaitThat("the commit", () -> other.namespace.freshAttributes(file).length() > 0);
     assertClosesWith(content);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"FULL, ENOSPC", "OVER_QUOTA, EDQUOT"})
+  void a_store_without_space_fails_fsync_and_write_with_its_errno_and_loses_nothing(
+      ObjectStoreException.Kind kind, ErrorCode errno) throws IOException {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(3, BUFFER_BYTES + MIB);
+    objects.failOften(Operation.PUT, 1, kind);
+    write(content, 0, BUFFER_BYTES - 4 * MIB);
+    write(content, BUFFER_BYTES - 4 * MIB, BUFFER_BYTES - MIB / 2);
+    assertFailsWith(errno, () -> write(content, BUFFER_BYTES - MIB / 2, BUFFER_BYTES + MIB / 2));
+    assertFailsWith(errno, () -> mount.vfs.flush(handle));
+    assertFailsWith(errno, () -> mount.vfs.flushOnClose(handle));
+
+    objects.heal();
+    mount.vfs.flush(handle);
+    write(content, BUFFER_BYTES - MIB / 2, content.length);
+    assertClosesWith(content);
+  }
+
+  @Test
+  void the_journal_keeps_acknowledged_data_while_the_store_is_full() throws Exception {
+    write("old", random(1, 900));
+    awaitUploaded();
+    objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.FULL);
+    byte[] content = random(2, 5 * MIB);
+    InodeId kept = write("tmp", content);
+    assertFailsWith(ErrorCode.ENOSPC, this::rename);
+    write("unwanted", random(3, 900));
+    mount.vfs.unlink(mount.vfs.root(), name("unwanted"));
+    mount.vfs.unlink(mount.vfs.root(), name("old"));
+    awaitThat("the removed file leaves the journal", () -> staged().files() == 1);
+    assertThat(Arrays.mismatch(read(mount, kept), content)).isEqualTo(-1);
+
+    awaitUploaded();
+    assertThat(Arrays.mismatch(read(other, kept), content)).isEqualTo(-1);
+  }
+
+  private static void assertFailsWith(ErrorCode errno, ThrowingCallable call) {
+    assertThatThrownBy(call)
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(errno));
   }
 
   @Test

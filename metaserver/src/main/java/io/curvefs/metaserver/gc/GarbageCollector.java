@@ -200,6 +200,8 @@ final class GarbageCollector {
   /** Returns whether the store rejected the request, as opposed to failing temporarily. */
   static boolean isRejection(ObjectStoreException e) {
     return e.kind() == ObjectStoreException.Kind.ACCESS_DENIED
+        || e.kind() == ObjectStoreException.Kind.FULL
+        || e.kind() == ObjectStoreException.Kind.OVER_QUOTA
         || e.kind() == ObjectStoreException.Kind.REJECTED;
   }
 

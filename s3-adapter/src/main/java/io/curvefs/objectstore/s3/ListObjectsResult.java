@@ -107,7 +107,10 @@ final class ListObjectsResult {
 
   List<ObjectListPage.ListedObject> objects() {
     return objects.stream()
-        .map(one -> new ObjectListPage.ListedObject(one.key(), one.bytes(), one.modified()))
+        .map(
+            one ->
+                new ObjectListPage.ListedObject(
+                    one.key(), one.bytes(), one.modified(), one.archived()))
         .toList();
   }
 

@@ -31,6 +31,16 @@ final class S3FailureClassifier {
   /** The error code for reading an archived object, which AWS returns with status 403. */
   private static final String ARCHIVED_CODE = "InvalidObjectState";
 
+  /** Error codes that mean that the credentials themselves are wrong. */
+  private static final Set<String> KEY_CODES =
+      Set.of("InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidSecurity");
+
+  private static final String CHECK_KEYS =
+      "check --access-key/--secret-key or the AWS credential chain";
+
+  /** Long enough for the messages of AWS, which name a role, an action, a key and a policy. */
+  private static final int QUOTED_CHARS_MAX = 600;
+
   /** Settings that each name a credential provider. */
   private static final List<SdkSystemSetting> CREDENTIAL_SOURCES =
       List.of(
@@ -172,14 +182,34 @@ final class S3FailureClassifier {
               .formatted(operation, location().bucket()),
           response);
     }
-    if (status == 401 || status == 403 || TOKEN_CODES.contains(code)) {
-      return denied(code, response);
+    if (isOverQuota(status, code)) {
+      return new ObjectStoreException(
+          Kind.OVER_QUOTA,
+          "%s failed: bucket '%s' is over quota (%s): raise the quota in the store, or remove files"
+              .formatted(operation, location().bucket(), quote(response)),
+          response);
+    }
+    if (status == 507) {
+      return new ObjectStoreException(
+          Kind.FULL,
+          "%s failed: %s is full (%s): add capacity to the store, or remove files"
+              .formatted(operation, describeEndpoint(), quote(response)),
+          response);
+    }
+    if (status == 401 || KEY_CODES.contains(code) || TOKEN_CODES.contains(code)) {
+      return denied(quote(response), CHECK_KEYS, response);
+    }
+    if (status == 403) {
+      return denied(
+          quote(response),
+          "check the bucket's policy and the permissions of the credentials",
+          response);
     }
     if (isOverload(status, code) || response.isThrottlingException()) {
       return new ObjectStoreException(
           Kind.OVERLOADED,
           "%s failed: %s returned %s; it is overloaded or broken, try again later"
-              .formatted(operation, describeEndpoint(), name(code, status)),
+              .formatted(operation, describeEndpoint(), quote(response)),
           response);
     }
     if (code.equals("NoSuchKey")) {
@@ -192,13 +222,13 @@ final class S3FailureClassifier {
       return new ObjectStoreException(
           Kind.REJECTED,
           "bucket '%s' is not in region %s (%s): check --region and --endpoint"
-              .formatted(location().bucket(), location().region(), name(code, status)),
+              .formatted(location().bucket(), location().region(), quote(response)),
           response);
     }
     return new ObjectStoreException(
         Kind.REJECTED,
-        "%s was rejected by %s (%s%s): check that --endpoint is an S3 service and that --bucket or the s3:// URL is correct"
-            .formatted(operation, describeEndpoint(), name(code, status), serverMessage(response)),
+        "%s was rejected by %s (%s): check that --endpoint is an S3 service and that --bucket or the s3:// URL is correct"
+            .formatted(operation, describeEndpoint(), quote(response)),
         response);
   }
 
@@ -249,7 +279,7 @@ final class S3FailureClassifier {
               cause);
         }
       }
-      return denied("no credentials found", cause);
+      return denied("no credentials found", CHECK_KEYS, cause);
     }
     return new ObjectStoreException(
         Kind.REJECTED, "%s failed: %s".formatted(operation, firstSentence(message)), cause);
@@ -269,12 +299,11 @@ final class S3FailureClassifier {
     return proxy == null ? "" : word + "the proxy " + proxy;
   }
 
-  private ObjectStoreException denied(String reason, Throwable cause) {
+  private ObjectStoreException denied(String reason, String advice, Throwable cause) {
     return new ObjectStoreException(
         Kind.ACCESS_DENIED,
-        "access to bucket '%s' denied (%s): check --access-key/--secret-key or the AWS credential chain"
-            .formatted(
-                location().bucket(), (reason.isEmpty() ? "HTTP 403" : reason) + through(" by ")),
+        "access to bucket '%s' denied (%s): %s"
+            .formatted(location().bucket(), reason + through(" by "), advice),
         cause);
   }
 
@@ -307,15 +336,27 @@ final class S3FailureClassifier {
     return code == null ? "" : code;
   }
 
-  /** Returns the store's own error message, which may name what the request lacks. */
-  private static String serverMessage(AwsServiceException response) {
+  /** Returns the error code and the store's own message, as one line of bounded length. */
+  private static String quote(AwsServiceException response) {
+    String status = "HTTP " + response.statusCode();
+    String name = code(response).isEmpty() ? status : code(response);
     String message =
         response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorMessage();
-    return message == null || message.isBlank() ? "" : ": " + firstSentence(message);
+    boolean hasMessage = message != null && !message.isBlank() && !message.equals(status);
+    String line =
+        (hasMessage ? name + ": " + message : name).replaceAll("[\\s\\p{Cc}]+", " ").strip();
+    if (line.length() > QUOTED_CHARS_MAX) {
+      return line.substring(0, QUOTED_CHARS_MAX) + "...";
+    }
+    return line.endsWith(".") ? line.substring(0, line.length() - 1) : line;
   }
 
-  private static String name(String code, int status) {
-    return code.isEmpty() ? "HTTP " + status : code;
+  /**
+   * Matches {@code QuotaExceeded} (Ceph, Versity), {@code XMinioAdminBucketQuotaExceeded} and
+   * {@code ObjectQuotaExceeded} (NooBaa). With a status such as 429, the quota is a rate limit.
+   */
+  private static boolean isOverQuota(int status, String code) {
+    return code.endsWith("QuotaExceeded") && (status == 507 || !isOverload(status, code));
   }
 
   private static boolean isOverload(int status, String code) {

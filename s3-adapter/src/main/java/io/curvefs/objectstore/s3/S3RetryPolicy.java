@@ -114,7 +114,7 @@ final class S3RetryPolicy {
             }
             yield pause(FIRST_OVERLOAD_PAUSE_NANOS, PAUSE_NANOS_MAX);
           }
-          case NOT_FOUND, CHANGED, ARCHIVED, NO_SUCH_BUCKET -> throw failure;
+          case NOT_FOUND, CHANGED, ARCHIVED, NO_SUCH_BUCKET, FULL, OVER_QUOTA -> throw failure;
         };
     if (pause >= left) {
       throw reported;

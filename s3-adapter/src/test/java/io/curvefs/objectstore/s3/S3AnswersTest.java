@@ -97,7 +97,13 @@ class S3AnswersTest {
     "400, AuthorizationHeaderMalformed, REJECTED, --region",
     "400, ExpiredToken, ACCESS_DENIED, credential chain",
     "401, Unauthorized, ACCESS_DENIED, --access-key",
-    "403, AccessDenied, ACCESS_DENIED, AccessDenied",
+    "403, AccessDenied, ACCESS_DENIED, (AccessDenied: m): check the bucket's policy",
+    "403, InvalidAccessKeyId, ACCESS_DENIED, (InvalidAccessKeyId: m): check --access-key",
+    "507, XMinioStorageFull, FULL, is full (XMinioStorageFull: m)",
+    "507, InsufficientCapacity, FULL, add capacity",
+    "400, XMinioAdminBucketQuotaExceeded, OVER_QUOTA, raise the quota",
+    "403, QuotaExceeded, OVER_QUOTA, over quota (QuotaExceeded: m)",
+    "429, QuotaExceeded, OVERLOADED, QuotaExceeded: m",
     "403, SecondLevelDomainForbidden, REJECTED, --addressing-style virtual",
     "403, PathStyleDomainForbidden, REJECTED, --addressing-style virtual",
     "403, VirtualHostDomainRequired, REJECTED, --addressing-style virtual",
@@ -121,6 +127,21 @@ class S3AnswersTest {
     assertThat(failure.kind()).isEqualTo(kind);
     assertThat(failure).hasMessageContaining(remedy);
     assertThat(requests.size() > 1).as("repeated").isEqualTo(kind == Kind.OVERLOADED);
+  }
+
+  @Test
+  void the_message_of_the_store_is_quoted_on_one_line_of_bounded_length() {
+    status = 403;
+    answer =
+        "<Error><Code>AccessDenied</Code><Message>Denied.\n  Uploads need a KMS key. "
+            + "x".repeat(5000)
+            + "</Message></Error>";
+    ObjectStoreException failure =
+        catchThrowableOfType(ObjectStoreException.class, () -> store.list("", null, 1));
+    assertThat(failure.getMessage())
+        .contains("AccessDenied: Denied. Uploads need a KMS key.")
+        .doesNotContain("--access-key")
+        .hasSizeLessThan(1000);
   }
 
   @Test

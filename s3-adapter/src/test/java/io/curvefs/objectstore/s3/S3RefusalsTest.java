@@ -106,9 +106,8 @@ class S3RefusalsTest {
         new S3Location(
             "bucket", server.endpoint(), "us-east-1", S3Credentials.of("nobody", "topsecret"));
     assertThat(refusal(location, Kind.ACCESS_DENIED))
-        .isEqualTo(
-            "access to bucket 'bucket' denied (InvalidAccessKeyId): check --access-key/--secret-key or the AWS"
-                + " credential chain");
+        .startsWith("access to bucket 'bucket' denied (InvalidAccessKeyId: ")
+        .endsWith("): check --access-key/--secret-key or the AWS credential chain");
   }
 
   @Test

@@ -123,7 +123,7 @@ public final class MemoryObjectStore implements ObjectStore {
             .map(
                 e ->
                     new ObjectListPage.ListedObject(
-                        e.getKey(), e.getValue().bytes().length, e.getValue().modified()))
+                        e.getKey(), e.getValue().bytes().length, e.getValue().modified(), false))
             .toList();
     boolean more = found.size() > limit;
     return new ObjectListPage(more ? found.subList(0, limit) : found, more);

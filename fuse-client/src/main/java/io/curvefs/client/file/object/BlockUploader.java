@@ -125,7 +125,11 @@ public final class BlockUploader implements BlockSink {
           inode,
           String.valueOf(failure.getMessage()));
     }
-    store.buffer().failed(block.retried ? 0 : block.requireWindow().pages().size());
+    store
+        .buffer()
+        .failed(
+            block.retried ? 0 : block.requireWindow().pages().size(),
+            DirtyDataRetryPolicy.errorCodeOf(failure));
     block.retried = true;
     block.awaitsRetry = true;
     state.retry.failed();

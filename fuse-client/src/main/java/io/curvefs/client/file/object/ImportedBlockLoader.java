@@ -123,7 +123,7 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
                   why.getMessage(),
                   meta.fileSystem().getName(),
                   ShellQuoter.quote(ImportSources.url(source)));
-      case ARCHIVED, UNREACHABLE, OVERLOADED, CORRUPT, REJECTED ->
+      case ARCHIVED, UNREACHABLE, OVERLOADED, CORRUPT, REJECTED, FULL, OVER_QUOTA ->
           "cannot read %s: %s".formatted(url, why.getMessage());
     };
   }

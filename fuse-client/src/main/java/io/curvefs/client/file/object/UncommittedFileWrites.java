@@ -81,6 +81,9 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private String attemptFailure = "";
 
+  @GuardedBy("this")
+  private ErrorCode attemptErrorCode = ErrorCode.EIO;
+
   /** How often dirty data was dropped. */
   @GuardedBy("this")
   private long failures;
@@ -181,6 +184,7 @@ public final class UncommittedFileWrites {
   public void attemptFailed(PendingBlock block, Throwable cause) {
     block.failedAttempt = ++attemptsFailed;
     attemptFailure = String.valueOf(cause.getMessage());
+    attemptErrorCode = DirtyDataRetryPolicy.errorCodeOf(cause);
     notifyAll();
   }
 
@@ -200,7 +204,7 @@ public final class UncommittedFileWrites {
         && pending.queue.stream()
             .anyMatch(block -> block.sequence <= sequence && block.failedAttempt > before)) {
       throw new ErrorCodeException(
-          ErrorCode.EIO, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
+          attemptErrorCode, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
     }
   }
 

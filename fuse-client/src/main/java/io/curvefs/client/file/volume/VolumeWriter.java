@@ -269,7 +269,7 @@ final class VolumeWriter implements DirtyMemoryLimiter.DirtyFile {
       } catch (IOException e) {
         log.error("inode {}: {}", inode, e.getMessage());
         backOff();
-        store.buffer().failed(0);
+        store.buffer().failed(0, ErrorCode.EIO);
       } finally {
         more = shouldContinue(done);
       }

@@ -2,6 +2,7 @@ package io.curvefs.client.file.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockUploader;
@@ -254,8 +255,14 @@ final class JournaledBlockUploader
 
   @Override
   public void uploadFailed(PendingBlock block, Throwable cause) {
+    boolean isFirst;
     synchronized (state) {
       state.attemptFailed(block, cause);
+      isFirst = state.pending.queue.peekFirst() == block;
+    }
+    // A removed file must not wait in the journal for space. One block per file checks for that.
+    if (isFirst && DirtyDataRetryPolicy.errorCodeOf(cause) != ErrorCode.EIO) {
+      checkFileExists();
     }
   }
 
