@@ -16,9 +16,15 @@ import org.jspecify.annotations.Nullable;
  * @param credentials the credentials; {@link #toString} hides their secret part
  * @param virtualHost whether to use virtual-hosted addressing ({@code bucket.host/key}), which some
  *     services require, instead of path-style addressing ({@code host/bucket/key})
+ * @param options the optional headers of requests
  */
 public record S3Location(
-    String bucket, String endpoint, String region, S3Credentials credentials, boolean virtualHost) {
+    String bucket,
+    String endpoint,
+    String region,
+    S3Credentials credentials,
+    boolean virtualHost,
+    S3RequestOptions options) {
 
   private static final Pattern BUCKET =
       Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]");
@@ -49,6 +55,16 @@ public record S3Location(
     }
   }
 
+  /** Creates a location whose requests have no optional headers. */
+  public S3Location(
+      String bucket,
+      String endpoint,
+      String region,
+      S3Credentials credentials,
+      boolean virtualHost) {
+    this(bucket, endpoint, region, credentials, virtualHost, S3RequestOptions.NONE);
+  }
+
   /** Creates a location with path-style addressing, which most services accept. */
   public S3Location(String bucket, String endpoint, String region, S3Credentials credentials) {
     this(bucket, endpoint, region, credentials, false);
@@ -56,7 +72,21 @@ public record S3Location(
 
   /** Returns a copy with the given addressing style. */
   public S3Location withVirtualHost(boolean inHost) {
-    return new S3Location(bucket, endpoint, region, credentials, inHost);
+    return new S3Location(bucket, endpoint, region, credentials, inHost, options);
+  }
+
+  /** Rejects a directory bucket of S3 Express One Zone, or an access point of one, by its name. */
+  public void requireGeneralPurposeBucket() throws ObjectStoreException {
+    String host = url().getHost();
+    if ((bucket.endsWith("--x-s3") || bucket.endsWith("--xa-s3"))
+        && (host.endsWith(".amazonaws.com") || host.endsWith(".amazonaws.com.cn"))) {
+      throw new ObjectStoreException(
+          ObjectStoreException.Kind.REJECTED,
+          "'"
+              + bucket
+              + "' is a directory bucket (S3 Express One Zone), which is not supported:"
+              + " use a general purpose bucket");
+    }
   }
 
   /** Returns the reason why virtual-hosted addressing is impossible; empty if it is possible. */
@@ -129,7 +159,8 @@ public record S3Location(
         config.getEndpoint(),
         config.getRegion(),
         credentials,
-        config.getVirtualHost());
+        config.getVirtualHost(),
+        S3RequestOptions.of(config));
   }
 
   /** Returns the location of an import source's bucket. */
@@ -141,7 +172,8 @@ public record S3Location(
             store.endpoint,
             store.region,
             S3Credentials.anonymous(),
-            store.virtualHost)
+            store.virtualHost,
+            store.options)
         : store;
   }
 }

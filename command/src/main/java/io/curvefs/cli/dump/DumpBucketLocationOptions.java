@@ -2,6 +2,8 @@ package io.curvefs.cli.dump;
 
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
+import io.curvefs.cli.fs.BucketRequestOptions;
+import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -36,6 +38,8 @@ final class DumpBucketLocationOptions {
 
   @Mixin private BucketCredentialOptions keys;
 
+  @Mixin private BucketRequestOptions headers;
+
   /**
    * Merges the options with the dump's bucket settings.
    *
@@ -57,7 +61,7 @@ final class DumpBucketLocationOptions {
     } else if (isSameBucket(dumped, store.build())) {
       store.setVirtualHost(dumped.virtualHost());
     }
-    return store.build();
+    return S3RequestOptions.withOptions(store.build(), headers.appliedTo(dumped.options()));
   }
 
   /**

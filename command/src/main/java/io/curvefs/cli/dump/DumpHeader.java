@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -25,8 +26,8 @@ public record DumpHeader(
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {
-  /** The latest version of the dump format, which adds imported files. */
-  static final int VERSION_MAX = 2;
+  /** The latest version of the dump format, which adds bucket options. */
+  static final int VERSION_MAX = 3;
 
   public DumpHeader {
     sources = List.copyOf(sources);
@@ -34,9 +35,23 @@ public record DumpHeader(
 
   /** Returns the earliest version that can hold the dump, so that older releases can load it. */
   int version() {
-    return sources.isEmpty() ? 1 : VERSION_MAX;
+    if (bucket != null && bucket.hasOptions()) {
+      return VERSION_MAX;
+    }
+    return sources.isEmpty() ? 1 : 2;
   }
 
   /** The location of the objects. It never includes access keys. */
-  public record DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {}
+  public record DumpedBucket(
+      String name, String endpoint, String region, boolean virtualHost, BucketOptions options) {
+
+    /** Creates a location without options. */
+    public DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {
+      this(name, endpoint, region, virtualHost, BucketOptions.getDefaultInstance());
+    }
+
+    boolean hasOptions() {
+      return !options.equals(BucketOptions.getDefaultInstance());
+    }
+  }
 }

@@ -3,6 +3,8 @@ package io.curvefs.cli.dump;
 import com.google.protobuf.ByteString;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.S3RequestOptions;
+import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
@@ -75,7 +77,24 @@ final class DumpLineParser {
         text("bucket"),
         text("endpoint"),
         text("region"),
-        text("addressing_style").equals("virtual"));
+        text("addressing_style").equals("virtual"),
+        bucketOptions());
+  }
+
+  private BucketOptions bucketOptions() {
+    JsonNode requesterPays = json.path("requester_pays");
+    if (!requesterPays.isMissingNode() && !requesterPays.isBoolean()) {
+      throw invalidValue("requester_pays");
+    }
+    BucketOptions options =
+        BucketOptions.newBuilder()
+            .setSse(json.has("sse") ? text("sse") : "")
+            .setSseKmsKeyId(json.has("sse_kms_key_id") ? text("sse_kms_key_id") : "")
+            .setStorageClass(json.has("storage_class") ? text("storage_class") : "")
+            .setRequesterPays(requesterPays.isBoolean() && requesterPays.booleanValue())
+            .build();
+    S3RequestOptions.requireValid(options);
+    return options;
   }
 
   private DumpedSource source() {

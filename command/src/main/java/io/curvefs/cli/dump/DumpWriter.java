@@ -64,6 +64,12 @@ public final class DumpWriter {
         .text("endpoint", bucket.endpoint())
         .text("region", bucket.region())
         .text("addressing_style", bucket.virtualHost() ? "virtual" : "path");
+    if (bucket.hasOptions()) {
+      line.text("sse", bucket.options().getSse())
+          .text("sse_kms_key_id", bucket.options().getSseKmsKeyId())
+          .text("storage_class", bucket.options().getStorageClass())
+          .raw("requester_pays", bucket.options().getRequesterPays());
+    }
   }
 
   private static JsonLineBuilder source(DumpedSource source) {

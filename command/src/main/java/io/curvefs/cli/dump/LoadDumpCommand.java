@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.source.SourceRegistryClient;
@@ -15,13 +16,13 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
-import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
@@ -134,6 +135,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
               same == null
                   ? ObjectStoreConfig.getDefaultInstance()
                   : same.fileSystem.getObjectStore());
+      BucketRequestOptions.requireSupport(client, asked.getOptions());
       String occasion =
           releaseId(header, asked, DumpBucketLocationOptions.isSameBucket(dumped, asked));
       ObjectStoreConfig store = AddressingStyleDetector.verifiedConfig(asked, header.uuid());
@@ -146,10 +148,10 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
         }
         List<String> incompleteFiles = findIncompleteFiles(dump, objects, store);
         if (!dryRun) {
-          BucketProbe.check(objects, ObjectKeys.prefix(header.uuid()));
+          ObjectStoreConfig probed = UploadChecksumDetector.probedConfig(store, header.uuid());
           DetachedFileSystem whole =
-              same != null ? same : createAndLoad(client, dump, store, left, notes);
-          takeOwnership(client, whole, store, notes);
+              same != null ? same : createAndLoad(client, dump, probed, left, notes);
+          takeOwnership(client, whole, probed, notes);
         }
         printReport(dump, store, incompleteFiles, same != null);
       }

@@ -68,7 +68,8 @@ final class SliceIdReuseGuard {
             .setFileSystem(fileSystem.getName())
             .setUuid(fileSystem.getUuid())
             .setIdMin(idMin)
-            .setSession(Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION));
+            .setSession(
+                Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION).setBucketOptions(true));
     int id =
         client
             .callCoordinator(

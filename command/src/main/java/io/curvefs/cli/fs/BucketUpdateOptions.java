@@ -31,9 +31,20 @@ final class BucketUpdateOptions {
   @ArgGroup(exclusive = false)
   private @Nullable BucketCredentialOptions keys;
 
+  @ArgGroup(exclusive = false)
+  private @Nullable BucketRequestOptions headers;
+
+  @Nullable BucketRequestOptions headers() {
+    return headers;
+  }
+
+  boolean changesLocation() {
+    return endpoint != null || region != null || bucket != null || addressing != null;
+  }
+
   /** Returns the credentials if they are the only change, otherwise null. */
   @Nullable BucketCredentialOptions credentialsIfOnlyChange() {
-    return endpoint == null && region == null && bucket == null && addressing == null ? keys : null;
+    return changesLocation() || headers != null ? null : keys;
   }
 
   SetBucketRequest.Builder request() {

@@ -8,6 +8,8 @@ import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.S3RequestOptions;
+import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -54,6 +56,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
 
   @Mixin private BucketCredentialOptions keys;
 
+  @Mixin private BucketRequestOptions headers;
+
   @Option(
       names = "--cache-cluster",
       paramLabel = "NAME",
@@ -78,6 +82,10 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     if ((bucket == null) == (onVolumes == null)) {
       throw new IllegalArgumentException(
           "no storage given for '" + name + "': pass either --bucket or --volume");
+    }
+    if (onVolumes != null && headers.isGiven()) {
+      throw new IllegalArgumentException(
+          "--sse, --storage-class and --requester-pays apply to --bucket, not to --volume");
     }
     CreateFsRequest.Builder request =
         CreateFsRequest.newBuilder()
@@ -114,10 +122,13 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     if (virtualHost != null) {
       store.setVirtualHost(virtualHost);
     }
+    BucketOptions options = headers.appliedTo(BucketOptions.getDefaultInstance());
+    BucketRequestOptions.requireSupport(client, options);
+    request
+        .setUuid(UUID.randomUUID().toString())
+        .setObjectStore(S3RequestOptions.withOptions(store.build(), options));
     client.callCoordinator(
-        CoordinateRequest.newBuilder()
-            .setCreateFs(request.setUuid(UUID.randomUUID().toString()).setObjectStore(store)),
-        CommandTimeouts.LONG);
+        CoordinateRequest.newBuilder().setCreateFs(request), CommandTimeouts.LONG);
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
   }
 }

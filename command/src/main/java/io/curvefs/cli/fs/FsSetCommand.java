@@ -6,6 +6,7 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
@@ -52,7 +53,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     if (keysAlone != null) {
       setKeys(keysAlone);
     } else if (bucket != null) {
-      setBucket(bucket.request());
+      setBucket(bucket);
     }
     if (setting.trash != null) {
       setTrash(setting.trash);
@@ -63,11 +64,32 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     return 0;
   }
 
-  private void setBucket(SetBucketRequest.Builder request) throws IOException {
+  private void setBucket(BucketUpdateOptions update) throws IOException {
+    SetBucketRequest.Builder request = update.request();
+    BucketRequestOptions headers = update.headers();
     try (AdminClient client = connect()) {
+      if (headers != null) {
+        ObjectStoreConfig now =
+            client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem().getObjectStore();
+        request.setOptions(headers.appliedTo(now.getOptions()));
+        BucketRequestOptions.requireSupport(client, request.getOptions());
+        if (!update.changesLocation()) {
+          request.setVirtualHost(now.getVirtualHost()); // otherwise it would be detected again
+        }
+      }
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
+      if (headers != null) {
+        System.out.println(
+            "'"
+                + name
+                + "' has new bucket options; mounts use them within seconds, and existing objects"
+                + " are unchanged");
+        if (!update.changesLocation()) {
+          return;
+        }
+      }
       System.out.println(
           "the objects of '"
               + name

@@ -98,7 +98,9 @@ public final class ObjectOwnershipClient {
             .setRegion(store.getRegion())
             .setAccessKey(store.getAccessKey())
             .setSecretKey(store.getSecretKey())
-            .setVirtualHost(store.getVirtualHost());
+            .setVirtualHost(store.getVirtualHost())
+            .setOptions(store.getOptions())
+            .setUploadChecksum(store.getUploadChecksum());
     try {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request), CommandTimeouts.LONG);

@@ -104,7 +104,7 @@ public final class SourceAccessOptions {
     boolean isOwnService = ImportSources.isSameEndpoint(own.getEndpoint(), service);
     ObjectStoreConfig.Builder store =
         isOwnService
-            ? own.toBuilder().clearVirtualHost()
+            ? own.toBuilder().clearVirtualHost().clearOptions().clearUploadChecksum()
             : ObjectStoreConfig.newBuilder().setRegion("us-east-1");
     return ImportSource.newBuilder()
         .setStore(store.setEndpoint(service).setBucket(url.bucket()))

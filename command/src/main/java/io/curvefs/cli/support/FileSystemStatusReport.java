@@ -1,5 +1,6 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -55,6 +56,13 @@ public final class FileSystemStatusReport {
       described.put("bucket", bucket(fileSystem));
       described.put(
           "addressing_style", fileSystem.getObjectStore().getVirtualHost() ? "virtual" : "path");
+      BucketOptions options = fileSystem.getObjectStore().getOptions();
+      described.put("sse", options.getSse());
+      described.put("sse_kms_key_id", options.getSseKmsKeyId());
+      described.put("storage_class", options.getStorageClass());
+      described.put("requester_pays", options.getRequesterPays());
+      described.put(
+          "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
     }
     return described
         .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())

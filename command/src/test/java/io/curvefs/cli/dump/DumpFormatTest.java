@@ -10,6 +10,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
@@ -128,6 +129,31 @@ class DumpFormatTest {
   }
 
   @Test
+  void version_3_with_bucket_options_is_frozen() throws IOException {
+    BucketOptions options =
+        BucketOptions.newBuilder()
+            .setSse("kms")
+            .setSseKmsKeyId("alias/train")
+            .setStorageClass("STANDARD_IA")
+            .setRequesterPays(true)
+            .build();
+    DumpHeader.DumpedBucket bucket =
+        new DumpHeader.DumpedBucket("data", "", "us-east-1", false, options);
+    DumpHeader header =
+        new DumpHeader(
+            "train", HEADER.uuid(), HEADER.cluster(), TIME, bucket, 0, 77, null, List.of());
+
+    byte[] dump = write(header, List.of(ROOT));
+
+    assertThat(new String(dump, UTF_8))
+        .startsWith("{\"type\":\"curvefs_dump\",\"version\":3,")
+        .contains(
+            "\"addressing_style\":\"path\",\"sse\":\"kms\",\"sse_kms_key_id\":\"alias/train\","
+                + "\"storage_class\":\"STANDARD_IA\",\"requester_pays\":true,");
+    assertThat(reader(dump).header()).isEqualTo(header);
+  }
+
+  @Test
   void version_2_with_imported_files_is_frozen() throws IOException {
     DumpedSource source =
         new DumpedSource(
@@ -207,7 +233,7 @@ class DumpFormatTest {
   void what_is_no_whole_dump_is_named_for_what_it_is() {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
-    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":3").getBytes(UTF_8), "upgrade");
+    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":4").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused("CURVEFSB\0\0".getBytes(UTF_8), "curvefs restore");
     assertRefused("{\"Setting\": {}}\n".getBytes(UTF_8), "is not a dump");

@@ -133,7 +133,8 @@ class SourceCommandTest extends InspectionFixture {
     ImportSource source = sources().get(0);
     ObjectStoreConfig own = mount.meta.fileSystem().getObjectStore();
     assertThat(source.getInheritsKeys()).isTrue();
-    assertThat(source.getStore()).isEqualTo(own.toBuilder().setVirtualHost(false).build());
+    assertThat(source.getStore())
+        .isEqualTo(own.toBuilder().setVirtualHost(false).clearUploadChecksum().build());
     assertThat(set("s3://" + LocalCluster.BUCKET + "/" + uuid + "/data/").err())
         .contains("holds the blocks");
     assertThat(set(URL, "--anonymous", "--access-key", "k", "--secret-key", "s").err())

@@ -154,7 +154,8 @@ final class SessionKeeper implements AutoCloseable {
     this.requests = requests;
     this.fileSystem = fileSystem;
     this.token = token;
-    this.description = description.toBuilder().setVersion(ProcessLabels.version()).build();
+    this.description =
+        description.toBuilder().setVersion(ProcessLabels.version()).setBucketOptions(true).build();
     this.onHeartbeat = onHeartbeat;
     this.thread = thread;
   }

@@ -4,6 +4,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.BeginDeleteFileSystem;
 import io.curvefs.proto.CoordinateReply;
@@ -254,7 +255,12 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     CoordinatorOutcome outcome =
         steps.propose(
             leaderTerm,
-            IdFloors.create(wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()));
+            BucketOptionsGate.checked(
+                IdFloors.create(
+                    wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()),
+                wanted.getObjectStore(),
+                List.of(),
+                coordinator.tables()));
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());
     }
@@ -380,11 +386,16 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
             .setEndpoint(request.hasEndpoint() ? request.getEndpoint() : now.getEndpoint())
             .setRegion(request.hasRegion() ? request.getRegion() : now.getRegion())
             .setAccessKey(request.hasAccessKey() ? request.getAccessKey() : now.getAccessKey())
-            .setSecretKey(request.hasSecretKey() ? request.getSecretKey() : now.getSecretKey());
+            .setSecretKey(request.hasSecretKey() ? request.getSecretKey() : now.getSecretKey())
+            .setUploadChecksum(
+                request.hasUploadChecksum()
+                    ? request.getUploadChecksum()
+                    : now.getUploadChecksum());
     if (request.hasVirtualHost()) {
       next.setVirtualHost(request.getVirtualHost());
     }
-    return next.build();
+    return S3RequestOptions.withOptions(
+        next.build(), request.hasOptions() ? request.getOptions() : now.getOptions());
   }
 
   /** Computes and verifies a new bucket configuration; fails if it is unusable. */
@@ -414,14 +425,18 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
 
   private void propose(LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)
       throws IOException {
-    CoordinatorOutcome outcome =
-        steps.propose(
-            leaderTerm,
-            CoordinatorChange.newBuilder()
-                .setSetObjectStore(
-                    SetObjectStore.newBuilder()
-                        .setFileSystem(fileSystem.getId())
-                        .setObjectStore(store)));
+    CoordinatorChange.Builder change =
+        CoordinatorChange.newBuilder()
+            .setSetObjectStore(
+                SetObjectStore.newBuilder()
+                    .setFileSystem(fileSystem.getId())
+                    .setObjectStore(store));
+    if (!store.getOptions().equals(fileSystem.getObjectStore().getOptions())) {
+      CoordinatorTables tables = coordinator.tables();
+      change =
+          BucketOptionsGate.checked(change, store, tables.sessionsOf(fileSystem.getId()), tables);
+    }
+    CoordinatorOutcome outcome = steps.propose(leaderTerm, change);
     if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
       throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
     }

@@ -260,6 +260,7 @@ public final class CoordinatorService {
         && parked.reason() == UnownedBucketMarker.Reason.RELEASED) {
       throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(name));
     }
+    BucketOptionsGate.requireSupportedBy(request.getSession(), fileSystem);
     OpenSession.Builder open =
         OpenSession.newBuilder()
             .setSession(

@@ -236,6 +236,7 @@ final class CoordinatorTables {
         .setFormatVersion(cluster.getFormatVersion())
         .setSessionRecovery(haveSessionRecovery())
         .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())
+        .setBucketOptions(serversWithout(ServerFeatures.FORMAT_6).isEmpty())
         .setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())
         .setOneHost(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
         .setAttributesWithCommits(serversWithout(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());

@@ -2,7 +2,6 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
-import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -11,6 +10,7 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
@@ -45,10 +45,10 @@ final class BucketClientCache
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found =
-          AddressingStyleDetector.verifiedConfig(fileSystem.getObjectStore(), uuid);
+          UploadChecksumDetector.probedConfig(
+              AddressingStyleDetector.verifiedConfig(fileSystem.getObjectStore(), uuid), uuid);
       // not cached, because the configuration may prove invalid
       try (ObjectStore store = open(found)) {
-        BucketProbe.check(store, ObjectKeys.prefix(uuid));
         String marker =
             "{\"format\": 1, \"name\": \"%s\", \"uuid\": \"%s\"}\n"
                 .formatted(fileSystem.getName(), uuid);
@@ -72,9 +72,8 @@ final class BucketClientCache
         new BucketContentCheck(
                 fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
             .requireObjectsOf(S3Location.of(fileSystem.getObjectStore()));
-        BucketProbe.check(store, ObjectKeys.prefix(uuid));
       }
-      return found;
+      return UploadChecksumDetector.probedConfig(found, uuid);
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }

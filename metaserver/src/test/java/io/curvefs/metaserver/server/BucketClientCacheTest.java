@@ -29,6 +29,7 @@ class BucketClientCacheTest {
         .setRegion("us-east-1")
         .setAccessKey("a")
         .setSecretKey("b")
+        .setUploadChecksum(true) // which the embedded server accepts
         .build();
   }
 

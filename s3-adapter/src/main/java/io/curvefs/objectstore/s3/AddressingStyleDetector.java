@@ -25,6 +25,7 @@ public final class AddressingStyleDetector {
    * @throws ObjectStoreException within 10 s; its message names the fix
    */
   public static void probe(S3Location location, String prefix) throws ObjectStoreException {
+    location.requireGeneralPurposeBucket();
     try (S3ObjectStore store = S3ObjectStore.open(location, LIMITS)) {
       store.list(prefix, null, 1);
     }

@@ -11,7 +11,6 @@ import java.net.SocketTimeoutException;
 import java.net.StandardSocketOptions;
 import java.nio.ByteBuffer;
 import java.nio.channels.SocketChannel;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -163,8 +162,8 @@ final class BlockingTcpConnection {
   }
 
   /** Layers TLS over the current connection and verifies the server's host name. */
-  void startTls(String host, int port) throws IOException {
-    SSLSocketFactory factory = defaultContext().getSocketFactory();
+  void startTls(SSLContext context, String host, int port) throws IOException {
+    SSLSocketFactory factory = context.getSocketFactory();
     Socket below = tls == null ? channel.socket() : tls;
     SSLSocket layer = (SSLSocket) factory.createSocket(below, host, port, true);
     SSLParameters parameters = layer.getSSLParameters();
@@ -173,14 +172,6 @@ final class BlockingTcpConnection {
     layer.startHandshake();
     tls = layer;
     use(layer);
-  }
-
-  private static SSLContext defaultContext() {
-    try {
-      return SSLContext.getDefault();
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("cannot initialize TLS: check javax.net.ssl.trustStore", e);
-    }
   }
 
   private void use(Socket socket) throws IOException {

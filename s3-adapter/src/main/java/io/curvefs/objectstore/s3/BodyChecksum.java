@@ -8,7 +8,7 @@ import java.util.zip.CRC32C;
 /**
  * The CRC32C of a whole object, stored as 8 hex digits in the user metadata {@code
  * x-amz-meta-crc32c}. Used instead of the SDK's checksums, which re-chunk the body and are rejected
- * by many S3-compatible stores.
+ * by many S3-compatible stores. The store does not verify it; see {@link UploadChecksum}.
  */
 final class BodyChecksum {
 

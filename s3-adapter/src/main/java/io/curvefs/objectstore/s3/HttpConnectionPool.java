@@ -40,6 +40,7 @@ final class HttpConnectionPool {
 
   private final BucketUrl to;
   private final @Nullable HttpProxy proxy;
+  private final CaBundle trusted;
   private final S3ConnectionLimits limits;
 
   /** Most recently used first. */
@@ -50,7 +51,9 @@ final class HttpConnectionPool {
       new EndpointAddressSelector(ThreadLocalRandom.current().nextInt(1 << 16), System::nanoTime);
   private volatile boolean closed;
 
-  HttpConnectionPool(BucketUrl to, @Nullable HttpProxy proxy, S3ConnectionLimits limits) {
+  HttpConnectionPool(
+      BucketUrl to, @Nullable HttpProxy proxy, CaBundle trusted, S3ConnectionLimits limits) {
+    this.trusted = trusted;
     this.to = to;
     this.proxy = proxy;
     this.limits = limits;
@@ -146,14 +149,14 @@ final class HttpConnectionPool {
       int port = proxy.address().getPort();
       wire.connect(host, port, limits.connectTimeout(), addresses);
       if ("https".equals(proxy.address().getScheme())) {
-        wire.startTls(host, port);
+        wire.startTls(trusted.context(), host, port);
       }
     }
     if (to.secure()) {
       if (proxy != null) {
         openTunnel(wire);
       }
-      wire.startTls(to.host(), to.port());
+      wire.startTls(trusted.context(), to.host(), to.port());
     }
     return new HttpConnection(wire);
   }

@@ -4,6 +4,11 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Location;
 import java.net.URI;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.TrustManager;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
@@ -26,6 +31,7 @@ import software.amazon.awssdk.services.s3.S3Utilities;
 final class LazySdkClient {
   private final S3Location location;
   private final @Nullable HttpProxy proxy;
+  private final CaBundle trusted;
   private final S3ConnectionLimits limits;
   private final AwsCredentialsProvider credentials;
   private final ObjectStoreMetrics metrics;
@@ -39,11 +45,13 @@ final class LazySdkClient {
   LazySdkClient(
       S3Location location,
       @Nullable HttpProxy proxy,
+      CaBundle trusted,
       S3ConnectionLimits limits,
       AwsCredentialsProvider credentials,
       ObjectStoreMetrics metrics) {
     this.location = location;
     this.proxy = proxy;
+    this.trusted = trusted;
     this.limits = limits;
     this.credentials = credentials;
     this.metrics = metrics;
@@ -70,6 +78,8 @@ final class LazySdkClient {
         through.username(proxy.user()).password(proxy.password());
       }
     }
+    Map<String, List<String>> headers = new HashMap<>();
+    location.options().requestHeaders().forEach((name, value) -> headers.put(name, List.of(value)));
     S3ClientBuilder builder =
         S3Client.builder()
             .region(Region.of(location.region()))
@@ -81,10 +91,11 @@ final class LazySdkClient {
             .overrideConfiguration(
                 o ->
                     o.retryStrategy(AwsRetryStrategy.doNotRetry()) // S3CallExecutor handles retries
+                        .headers(headers)
                         .addExecutionInterceptor(new DeleteMetricsInterceptor(metrics))
                         .putAdvancedOption(SdkAdvancedClientOption.USER_AGENT_PREFIX, "curvefs"))
             .httpClientBuilder(
-                Apache5HttpClient.builder()
+                httpClient()
                     .maxConnections(limits.concurrentReadsMax())
                     .proxyConfiguration(through.build())
                     .connectionAcquisitionTimeout(limits.totalTimeout())
@@ -95,6 +106,23 @@ final class LazySdkClient {
       builder.endpointOverride(URI.create(location.endpoint()));
     }
     return builder.build();
+  }
+
+  private Apache5HttpClient.Builder httpClient() {
+    Apache5HttpClient.Builder http = Apache5HttpClient.builder();
+    if (!"https".equals(location.url().getScheme())
+        && (proxy == null || !"https".equals(proxy.address().getScheme()))) {
+      return http;
+    }
+    try {
+      List<TrustManager> managers = trusted.trustManagers();
+      return managers.isEmpty()
+          ? http
+          : http.tlsTrustManagersProvider(() -> managers.toArray(TrustManager[]::new));
+    } catch (SSLException e) {
+      // A command that opens a bucket at AWS reports this like any other invalid setting.
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
   }
 
   /** Returns the URL that the SDK would use for an object named x. */

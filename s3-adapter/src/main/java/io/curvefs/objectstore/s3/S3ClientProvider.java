@@ -43,13 +43,15 @@ final class S3ClientProvider {
       return wanted.bucket().equals(location.bucket())
           && wanted.endpoint().equals(location.endpoint())
           && wanted.region().equals(location.region())
-          && wanted.virtualHost() == location.virtualHost();
+          && wanted.virtualHost() == location.virtualHost()
+          && wanted.options().equals(location.options());
     }
   }
 
   private static final Logger log = LoggerFactory.getLogger(S3ClientProvider.class);
 
   private final Supplier<S3Location> locationSupplier;
+  private final CaBundle trusted;
   private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
   private final CurrentCredentialsProvider credentials = new CurrentCredentialsProvider();
@@ -69,9 +71,11 @@ final class S3ClientProvider {
    */
   S3ClientProvider(
       Supplier<S3Location> locationSupplier,
+      CaBundle trusted,
       S3ConnectionLimits limits,
       ObjectStoreMetrics metrics) {
     this.locationSupplier = locationSupplier;
+    this.trusted = trusted;
     this.limits = limits;
     this.metrics = metrics;
     this.current = open(locationSupplier.get());
@@ -96,16 +100,17 @@ final class S3ClientProvider {
 
   private EndpointClients open(S3Location location) {
     HttpProxy proxy = HttpProxy.of(location.url(), System.getenv());
-    LazySdkClient sdk = new LazySdkClient(location, proxy, limits, credentials, metrics);
+    LazySdkClient sdk = new LazySdkClient(location, proxy, trusted, limits, credentials, metrics);
     BucketUrl url =
         location.endpoint().isEmpty()
             ? BucketUrl.fromObjectUrl(sdk.urlOfObject())
             : BucketUrl.of(location);
-    HttpConnectionPool connections = new HttpConnectionPool(url, proxy, limits);
+    HttpConnectionPool connections = new HttpConnectionPool(url, proxy, trusted, limits);
     S3HttpClient objects =
         new S3HttpClient(
             url,
             location.region(),
+            location.options(),
             connections,
             limits.concurrentReadsMax(),
             credentials::resolveCredentials,

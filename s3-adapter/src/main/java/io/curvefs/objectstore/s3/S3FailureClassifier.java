@@ -242,8 +242,9 @@ final class S3FailureClassifier {
     if (tls != null) {
       return new ObjectStoreException(
           Kind.UNREACHABLE,
-          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate"
-              .formatted(describeEndpoint(), tls.getMessage()),
+          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate; a private CA goes in %s or $%s"
+              .formatted(
+                  describeEndpoint(), tls.getMessage(), CaBundle.DEFAULT_FILE, CaBundle.VARIABLE),
           cause);
     }
     if (find(cause, UnknownHostException.class) != null) {

@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
+import io.curvefs.objectstore.S3RequestOptions;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -11,12 +12,14 @@ import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import org.apache.hc.core5.http.HttpStatus;
 import org.jspecify.annotations.Nullable;
@@ -50,6 +53,12 @@ final class S3HttpClient {
   private final Semaphore reads;
   private final SlowGetAborter stragglers = new SlowGetAborter(System::nanoTime);
 
+  private final Map<String, String> requestHeaders;
+  private final Map<String, String> uploadHeaders;
+
+  /** Only moves to a costlier checksum, when the store demands one. */
+  private final AtomicReference<UploadChecksum> uploadChecksum;
+
   /** Whether the last PUT succeeded; if so, the next one does not wait for 100 Continue. */
   private volatile boolean acceptsPuts;
 
@@ -71,11 +80,17 @@ final class S3HttpClient {
   S3HttpClient(
       BucketUrl bucket,
       String region,
+      S3RequestOptions options,
       HttpConnectionPool connections,
       int readsMax,
       Supplier<AwsCredentials> credentials,
       ObjectStoreMetrics metrics) {
     this.bucket = bucket;
+    this.requestHeaders = options.requestHeaders();
+    this.uploadHeaders = options.uploadHeaders();
+    this.uploadChecksum =
+        new AtomicReference<>(
+            options.uploadChecksum() ? UploadChecksum.CRC32C : UploadChecksum.NONE);
     this.connections = connections;
     this.credentials = credentials;
     this.signer = new SigV4Signer(region);
@@ -119,17 +134,27 @@ final class S3HttpClient {
     Request request = new Request(Verb.PUT, bucket.pathOf(key), "", body);
     request.headers.put("content-length", Long.toString(length));
     request.headers.put("content-type", "application/octet-stream");
-    request.headers.put(BodyChecksum.HEADER, BodyChecksum.of(body));
+    String crc32c = BodyChecksum.of(body);
+    UploadChecksum checksum = Objects.requireNonNull(uploadChecksum.get());
+    request.headers.put(BodyChecksum.HEADER, crc32c);
+    request.headers.putAll(checksum.headers(body, crc32c));
+    request.headers.putAll(uploadHeaders);
     boolean expect = length >= EXPECT_BYTES_MIN && !acceptsPuts && !rejectsExpect;
     boolean accepted = false;
     try {
       send(request, length, expect, timeLeft, response -> response.readRemaining(1));
       accepted = true;
     } catch (AwsServiceException e) {
-      if (!expect || e.statusCode() != HttpStatus.SC_EXPECTATION_FAILED) {
+      UploadChecksum demanded = checksum.demandedBy(e);
+      if (demanded != checksum) {
+        uploadChecksum.updateAndGet(now -> now == UploadChecksum.MD5 ? now : demanded);
+      } else if (expect && e.statusCode() == HttpStatus.SC_EXPECTATION_FAILED) {
+        rejectsExpect = true;
+      } else if (UploadChecksum.isMismatch(e)) {
+        throw UploadChecksum.mismatch(key);
+      } else {
         throw e;
       }
-      rejectsExpect = true;
       put(key, body, timeLeft);
     } finally {
       acceptsPuts = accepted;
@@ -250,6 +275,7 @@ final class S3HttpClient {
       Request request, long length, boolean expect, Duration timeLeft, ResponseHandler<T> handler)
       throws IOException {
     request.headers.put("host", bucket.authority());
+    request.headers.putAll(requestHeaders);
     signer.sign(
         credentials.get(),
         Instant.now().plus(clockAhead),

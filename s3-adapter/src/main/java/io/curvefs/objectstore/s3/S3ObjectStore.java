@@ -58,9 +58,17 @@ public final class S3ObjectStore implements ObjectStore {
       Supplier<S3Location> locationSupplier,
       S3ConnectionLimits limits,
       ObjectStoreMetrics metrics) {
+    this(locationSupplier, CaBundle.OF_PROCESS, limits, metrics);
+  }
+
+  S3ObjectStore(
+      Supplier<S3Location> locationSupplier,
+      CaBundle trusted,
+      S3ConnectionLimits limits,
+      ObjectStoreMetrics metrics) {
     this.metrics = metrics;
     this.limits = limits;
-    this.clients = new S3ClientProvider(locationSupplier, limits, metrics);
+    this.clients = new S3ClientProvider(locationSupplier, trusted, limits, metrics);
     S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
     this.calls =
         new S3CallExecutor(

@@ -7,10 +7,7 @@ import io.curvefs.objectstore.S3Location;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
-import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -108,7 +105,7 @@ public final class S3TargetBucket implements AutoCloseable {
       Duration timeLeft)
       throws IOException {
     Map<String, String> all = new HashMap<>(headers);
-    all.put("content-md5", md5(body));
+    all.put("content-md5", UploadChecksum.md5(body));
     try {
       return http.request(
           "PUT",
@@ -122,24 +119,10 @@ public final class S3TargetBucket implements AutoCloseable {
             return Objects.requireNonNullElse(response.header("etag"), "");
           });
     } catch (AwsServiceException e) {
-      if (!"BadDigest".equals(e.awsErrorDetails().errorCode())) {
-        throw e;
+      if (UploadChecksum.isMismatch(e)) {
+        throw UploadChecksum.mismatch(key);
       }
-      throw new ObjectStoreException(
-          Kind.CORRUPT,
-          "writing '%s' failed: the data keeps arriving with a wrong checksum: check the network and any proxy"
-              .formatted(key),
-          new DamagedBodyException("BadDigest"));
-    }
-  }
-
-  private static String md5(List<ByteBuffer> body) {
-    try {
-      MessageDigest digest = MessageDigest.getInstance("MD5");
-      body.forEach(buffer -> digest.update(buffer.duplicate()));
-      return Base64.getEncoder().encodeToString(digest.digest());
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException(e); // every JVM has it
+      throw e;
     }
   }
 

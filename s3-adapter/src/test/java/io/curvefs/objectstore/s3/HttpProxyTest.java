@@ -48,9 +48,13 @@ class HttpProxyTest {
     HttpProxy proxy = new HttpProxy(URI.create("http://proxy:3128"), "me", "p@ss");
     BucketUrl open = new BucketUrl(false, "s3.corp", 80, "/bucket/");
     BucketUrl secure = new BucketUrl(true, "s3.corp", 443, "/bucket/");
-    assertThat(new HttpConnectionPool(open, proxy, S3ConnectionLimits.DEFAULTS).proxyHeaders())
+    assertThat(
+            new HttpConnectionPool(open, proxy, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS)
+                .proxyHeaders())
         .containsEntry("proxy-authorization", "Basic bWU6cEBzcw==");
-    assertThat(new HttpConnectionPool(secure, proxy, S3ConnectionLimits.DEFAULTS).proxyHeaders())
+    assertThat(
+            new HttpConnectionPool(secure, proxy, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS)
+                .proxyHeaders())
         .isEmpty();
   }
 

@@ -37,7 +37,8 @@ class S3CallExecutorTest {
   void a_host_without_a_free_thread_delays_puts_and_does_not_end_them() throws Exception {
     ObjectStoreMetrics metrics = new ObjectStoreMetrics();
     S3ClientProvider clients =
-        new S3ClientProvider(() -> NOWHERE, S3ConnectionLimits.DEFAULTS, metrics);
+        new S3ClientProvider(
+            () -> NOWHERE, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS, metrics);
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
     FullHost threads = new FullHost();
     S3OutageMonitor watch =

@@ -1,10 +1,13 @@
 package io.curvefs.objectstore.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
@@ -21,7 +24,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -46,11 +51,21 @@ class SecureS3Test {
   private SSLContext before;
   private EmbeddedS3Server server;
   private ServerSocket front;
+  private String certificate;
+
+  /** Independent of the CA bundle that this host may have. */
+  private CaBundle noBundle;
 
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
     server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
-    SSLContext context = context(keys(directory.resolve("keys")));
+    noBundle = new CaBundle(Map.of(), directory.resolve("absent"));
+    KeyStore keys = keys(directory.resolve("keys"));
+    certificate =
+        "-----BEGIN CERTIFICATE-----\n"
+            + Base64.getMimeEncoder().encodeToString(keys.getCertificate("s3").getEncoded())
+            + "\n-----END CERTIFICATE-----\n";
+    SSLContext context = context(keys);
     before = SSLContext.getDefault();
     SSLContext.setDefault(context);
     front =
@@ -139,9 +154,17 @@ class SecureS3Test {
   }
 
   private S3ObjectStore open(String host) {
-    return S3ObjectStore.open(
-        new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS),
-        S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)));
+    return open(host, noBundle);
+  }
+
+  private S3ObjectStore open(String host, CaBundle trusted) {
+    S3Location location =
+        new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS);
+    return new S3ObjectStore(
+        () -> location,
+        trusted,
+        S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)),
+        new ObjectStoreMetrics());
   }
 
   @Test
@@ -163,6 +186,31 @@ class SecureS3Test {
       assertThat(store.metrics().snapshot().retries()).isZero();
     }
     assertThat(connections.get() - first).isEqualTo(1);
+  }
+
+  @Test
+  void a_private_ca_serves_our_client_and_the_sdk(@TempDir Path directory) throws Exception {
+    Path file = Files.writeString(directory.resolve("ca.pem"), certificate);
+    CaBundle named =
+        new CaBundle(Map.of("AWS_CA_BUNDLE", file.toString()), directory.resolve("absent"));
+    for (CaBundle trusted : List.of(named, new CaBundle(Map.of(), file))) {
+      assertThat(trusted.context()).isNotSameAs(SSLContext.getDefault());
+      try (S3ObjectStore store = open("localhost", trusted)) {
+        BucketProbe.check(store, "ca/");
+        assertThat(store.list("ca/", null, 1).objects()).isEmpty();
+      }
+    }
+  }
+
+  @Test
+  void an_unusable_ca_bundle_is_named_and_read_again(@TempDir Path directory) throws Exception {
+    Path file = directory.resolve("ca.pem");
+    CaBundle trusted = new CaBundle(Map.of("AWS_CA_BUNDLE", file.toString()), file);
+    assertThatThrownBy(trusted::context).hasMessageContaining(file + " is missing");
+    Files.writeString(file, "not a certificate");
+    assertThatThrownBy(trusted::context).hasMessageContaining(file + " is not a file of PEM");
+    Files.writeString(file, certificate);
+    assertThat(trusted.trustManagers()).isNotEmpty();
   }
 
   @Test

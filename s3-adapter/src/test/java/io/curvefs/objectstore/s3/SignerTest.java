@@ -107,6 +107,7 @@ class SignerTest {
         new LazySdkClient(
             location,
             null,
+            CaBundle.OF_PROCESS,
             S3ConnectionLimits.DEFAULTS,
             StaticCredentialsProvider.create(AwsBasicCredentials.create("a", "b")),
             new ObjectStoreMetrics());

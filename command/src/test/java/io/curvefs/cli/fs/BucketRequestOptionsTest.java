@@ -1,0 +1,104 @@
+package io.curvefs.cli.fs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
+
+/** The commands, against a bucket whose policy denies uploads without an encryption header. */
+class BucketRequestOptionsTest extends InspectionFixture {
+  private MemoryS3Server s3;
+
+  @BeforeEach
+  void startStore() throws IOException {
+    s3 = MemoryS3Server.start();
+    s3.bucket("strict");
+    s3.beforeRequest(
+        request -> {
+          if (request.method().equals("PUT")
+              && !request.headers().containsKey("x-amz-server-side-encryption")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+  }
+
+  @AfterEach
+  void stopStore() {
+    s3.close();
+  }
+
+  private Said createStrict(String name, String... options) {
+    Stream<String> command =
+        Stream.of(
+            "fs",
+            "create",
+            name,
+            "--bucket=strict",
+            "--endpoint=" + s3.endpoint(),
+            "--access-key=a",
+            "--secret-key=b");
+    return curvefs(Stream.concat(command, Stream.of(options)).toArray());
+  }
+
+  private static void assertSucceeded(Said said) {
+    assertThat(said.exit()).as(said.err()).isZero();
+  }
+
+  private static JsonNode info(String name) {
+    return curvefs("fs", "info", name, "--json").json();
+  }
+
+  @Test
+  void options_are_probed_stored_and_changed_one_at_a_time() {
+    assertThat(createStrict("set").err()).contains("AccessDenied");
+    assertSucceeded(createStrict("set", "--sse-kms-key-id=alias/train", "--requester-pays"));
+    assertSucceeded(curvefs("fs", "set", "set", "--storage-class=STANDARD_IA"));
+    assertThat(curvefs("fs", "set", "set", "--sse=none").err()).contains("AccessDenied");
+
+    JsonNode before = info("set");
+    assertThat(before.get("sse").asString()).isEqualTo("kms");
+    assertThat(before.get("sse_kms_key_id").asString()).isEqualTo("alias/train");
+    assertThat(before.get("requester_pays").asBoolean()).isTrue();
+    assertThat(before.get("upload_checksum").asString()).isEqualTo("crc32c");
+
+    assertSucceeded(curvefs("fs", "set", "set", "--sse=AES256", "--no-requester-pays"));
+
+    JsonNode after = info("set");
+    assertThat(after.get("sse").asString()).isEqualTo("s3");
+    assertThat(after.get("sse_kms_key_id").asString()).isEmpty();
+    assertThat(after.get("storage_class").asString()).isEqualTo("STANDARD_IA");
+    assertThat(after.get("requester_pays").asBoolean()).isFalse();
+  }
+
+  @Test
+  void a_load_restores_the_options_of_the_dump(@TempDir Path directory) {
+    Path dump = directory.resolve("dump");
+    assertSucceeded(createStrict("moved", "--sse=s3", "--storage-class=STANDARD_IA"));
+    assertSucceeded(curvefs("dump", "moved", dump, "--release"));
+
+    assertSucceeded(
+        curvefs("load", "moved", dump, "--access-key=a", "--secret-key=b", "--sse=kms"));
+
+    JsonNode loaded = info("moved");
+    assertThat(loaded.get("sse").asString()).isEqualTo("kms");
+    assertThat(loaded.get("storage_class").asString()).isEqualTo("STANDARD_IA");
+  }
+
+  @Test
+  void invalid_options_are_rejected_before_any_request() {
+    assertThat(createStrict("bad", "--storage-class=GLACIER").err()).contains("must be restored");
+    assertThat(createStrict("bad", "--sse=rot13").err()).contains("s3, kms or none");
+    assertThat(createStrict("bad", "--sse=s3", "--sse-kms-key-id=k").err())
+        .contains("needs --sse kms");
+    assertThat(s3.requests()).isEmpty();
+  }
+}

@@ -1,0 +1,120 @@
+package io.curvefs.objectstore.s3;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.NoSuchAlgorithmException;
+import java.security.cert.Certificate;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateFactory;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.TrustManager;
+import javax.net.ssl.TrustManagerFactory;
+import javax.net.ssl.X509TrustManager;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The certificate authorities that S3 connections trust: those of the JDK, and those in an optional
+ * PEM file. The file is read on first use, and again only if that failed. Thread-safe.
+ */
+final class CaBundle {
+  static final String VARIABLE = "AWS_CA_BUNDLE";
+
+  /** For mounts from fstab, which have no environment. */
+  static final String DEFAULT_FILE = "/etc/curvefs/s3-ca.pem";
+
+  static final CaBundle OF_PROCESS = new CaBundle(System.getenv(), Path.of(DEFAULT_FILE));
+
+  private record Trust(TrustManagerFactory managers, SSLContext context) {}
+
+  private final String named;
+  private final Path defaultFile;
+
+  @GuardedBy("this")
+  private @Nullable Trust loaded;
+
+  /**
+   * Creates the bundle without reading it.
+   *
+   * @param defaultFile used if it exists and the environment names no file
+   */
+  CaBundle(Map<String, String> environment, Path defaultFile) {
+    this.named = environment.getOrDefault(VARIABLE, "");
+    this.defaultFile = defaultFile;
+  }
+
+  /** Returns the context for a new connection. */
+  SSLContext context() throws SSLException {
+    Trust trust = trust();
+    if (trust != null) {
+      return trust.context();
+    }
+    try {
+      return SSLContext.getDefault();
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException("cannot initialize TLS: check javax.net.ssl.trustStore", e);
+    }
+  }
+
+  /** Returns the trust managers for the SDK; none if there is no file. */
+  List<TrustManager> trustManagers() throws SSLException {
+    Trust trust = trust();
+    return trust == null ? List.of() : List.of(trust.managers().getTrustManagers());
+  }
+
+  private synchronized @Nullable Trust trust() throws SSLException {
+    if (loaded == null && (!named.isEmpty() || Files.exists(defaultFile))) {
+      Path file = named.isEmpty() ? defaultFile : Path.of(named);
+      try {
+        loaded = load(file);
+      } catch (IOException e) {
+        throw new SSLException("the CA bundle " + file + " is missing or unreadable", e);
+      } catch (GeneralSecurityException e) {
+        throw new SSLException(
+            "the CA bundle " + file + " is not a file of PEM certificates: " + e.getMessage(), e);
+      }
+    }
+    return loaded;
+  }
+
+  private static Trust load(Path file) throws IOException, GeneralSecurityException {
+    List<Certificate> certificates = new ArrayList<>();
+    try (InputStream in = Files.newInputStream(file)) {
+      certificates.addAll(CertificateFactory.getInstance("X.509").generateCertificates(in));
+    }
+    if (certificates.isEmpty()) {
+      throw new CertificateException("it has none");
+    }
+    for (TrustManager manager : managersOf(null).getTrustManagers()) {
+      if (manager instanceof X509TrustManager x509) {
+        certificates.addAll(List.of(x509.getAcceptedIssuers()));
+      }
+    }
+    KeyStore store = KeyStore.getInstance("PKCS12");
+    store.load(null, null);
+    for (int i = 0; i < certificates.size(); i++) {
+      store.setCertificateEntry("ca-" + i, certificates.get(i));
+    }
+    TrustManagerFactory managers = managersOf(store);
+    SSLContext context = SSLContext.getInstance("TLS");
+    context.init(null, managers.getTrustManagers(), null);
+    return new Trust(managers, context);
+  }
+
+  /** Returns the managers that trust a store, or for null the JDK's trust store. */
+  private static TrustManagerFactory managersOf(@Nullable KeyStore store)
+      throws GeneralSecurityException {
+    TrustManagerFactory managers =
+        TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+    managers.init(store);
+    return managers;
+  }
+}
