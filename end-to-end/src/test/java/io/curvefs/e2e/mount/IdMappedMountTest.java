@@ -141,6 +141,29 @@ class IdMappedMountTest {
     }
   }
 
+  @Test
+  void a_handover_with_a_wrong_secret_is_refused() throws IOException {
+    String prefix = "curvefs-handover-";
+    Path directory = Files.createTempDirectory(Path.of("/tmp"), prefix);
+    String token = directory.getFileName().toString().substring(prefix.length());
+    try (Python python = mapped()) {
+      assertThat(
+              python.ask("pod(0, \"os.getxattr('.', 'curvefs.handover.%s.1')\")".formatted(token)))
+          .isEqualTo("EACCES");
+    } finally {
+      Files.delete(directory);
+    }
+  }
+
+  @Test
+  void a_mount_without_the_option_cannot_be_mapped() {
+    Mount plain = SharedCluster.get().mount(mount.fileSystem());
+    try (Python python = new Python(DEFINITIONS)) {
+      assertThat(python.ask("map_ids('%s')".formatted(plain.root()))).isEqualTo("EINVAL");
+    }
+    plain.unmount();
+  }
+
   @OnBuckets("volumes have no warmups")
   @Test
   void commands_work_after_an_upgrade() throws IOException {
