@@ -16,6 +16,7 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit-junit5</artifactId></dependency>
   </dependencies>
   <profiles>
@@ -23,7 +24,6 @@
     <profile>
       <id>together</id>
       <dependencies>
-        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency>
           <groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>

@@ -1,0 +1,15 @@
+package io.curvefs.e2e.command;
+
+import io.curvefs.e2e.fixture.ThirdPartyS3Contract;
+import io.curvefs.e2e.fixture.ThirdPartyS3Server;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+
+/** The object store's contract on SeaweedFS. */
+@Tag("long")
+@Timeout(300)
+class SeaweedFsContractTest extends ThirdPartyS3Contract {
+  SeaweedFsContractTest() {
+    super(ThirdPartyS3Server.Product.SEAWEEDFS);
+  }
+}
