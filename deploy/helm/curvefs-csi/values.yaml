@@ -49,6 +49,8 @@ mounter:
   cacheFree: 20%
   # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
+  # A ConfigMap in the release's namespace, and its key, with the PEM certificates of a private CA for S3.
+  s3Ca: {configMap: "", key: ca.crt}
   # In the syntax of a pod. The mounts inherit the environment and see the volumes.
   env: []
   envFrom: []

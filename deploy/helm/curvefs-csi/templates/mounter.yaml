@@ -66,6 +66,9 @@ spec:
             - {name: cache, mountPath: /var/cache/curvefs}
             - {name: state, mountPath: /var/lib/curvefs-csi}
             - {name: handover, mountPath: /run/curvefs-csi}
+            {{- if (.Values.mounter.s3Ca).configMap }}
+            - {name: s3-ca, mountPath: /etc/curvefs/s3-ca.pem, subPath: s3-ca.pem, readOnly: true}
+            {{- end }}
             {{- range .Values.mounter.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -75,6 +78,11 @@ spec:
         - {name: cache, hostPath: {path: {{ .Values.mounter.cacheDir | quote }}, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: {{ .Values.mounter.stateDir | quote }}, type: DirectoryOrCreate}}
         - {name: handover, hostPath: {path: "{{ .Values.mounter.runDir | default "/run" }}/{{ .Values.driverName }}", type: DirectoryOrCreate}}
+        {{- with .Values.mounter.s3Ca }}
+        {{- if .configMap }}
+        - {name: s3-ca, configMap: {name: {{ quote .configMap }}, items: [{key: {{ quote .key }}, path: s3-ca.pem}]}}
+        {{- end }}
+        {{- end }}
         {{- range .Values.mounter.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

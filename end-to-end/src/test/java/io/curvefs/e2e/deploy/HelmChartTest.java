@@ -139,6 +139,18 @@ class HelmChartTest {
   }
 
   @Test
+  void a_private_ca_is_placed_where_mounts_look_for_it() {
+    assertThat(render("mounter", "")).doesNotContain("s3-ca");
+    assertThat(render("mounter", "mounter.s3Ca.configMap=company"))
+        .containsSubsequence(
+            "volumeMounts:",
+            "{name: s3-ca, mountPath: /etc/curvefs/s3-ca.pem, subPath: s3-ca.pem,",
+            "volumes:",
+            "{name: s3-ca, configMap: {name: \"company\",",
+            "items: [{key: \"ca.crt\", path: s3-ca.pem}]");
+  }
+
+  @Test
   void an_open_cluster_needs_no_secret() {
     assertThat(
             template(
