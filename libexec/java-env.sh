@@ -178,7 +178,7 @@ program=("$CURVEFS_LIB/*" io.curvefs.client.cli.Curvefs)
 
 # curvefs_java HEAP_MIB ARGUMENT... : becomes the program.
 curvefs_java() {
-  local java heap=$1 flags archive
+  local java heap=$1 flags archive version
   shift
   if ! java=$(find_java); then
     echo "curvefs: no Java 17 or later found: install one (apt-get install default-jre-headless), or set JAVA_HOME" >&2
@@ -204,8 +204,16 @@ curvefs_java() {
   if [ -n "${CURVEFS_LOG:-}" ]; then
     flags+=(-Dcurvefs.log.file="$CURVEFS_LOG")
   fi
+  version=$(java_version "$java")
+  # By default a JVM starts programs through jspawnhelper, which refuses a JVM of another version after a Java update.
+  # VFORK does not copy the page tables of a large heap, but Java 25 deprecates it.
+  if [ "$version" -ge 25 ]; then
+    flags+=(-Djdk.lang.Process.launchMechanism=FORK)
+  else
+    flags+=(-Djdk.lang.Process.launchMechanism=VFORK)
+  fi
   # Later ones warn of what libraries do to reach memory, unless it is allowed.
-  if [ "$(java_version "$java")" -ge 23 ]; then
+  if [ "$version" -ge 23 ]; then
     flags+=(--sun-misc-unsafe-memory-access=allow)
   fi
   exec ${CURVEFS_LAUNCHER:-} "$java" "${flags[@]}" ${CURVEFS_JAVA_FLAGS:-} \
