@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.raft;
 
+import java.net.InetSocketAddress;
+import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.remoting.ConnectionEventType;
 import com.alipay.remoting.ExtendedNettyChannelHandler;
 import com.alipay.remoting.config.BoltClientOption;
@@ -59,14 +61,22 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   }
 
   /**
-   * Installs peer authentication on the server. Must be called before the server starts listening.
+   * Creates a Raft server that authenticates its peers and is not listening yet. JRaft's own
+   * factory ignores the host and binds the wildcard address.
    */
-  static void installAuthenticator(RpcServer server, RaftPeerAuthenticator guard) {
-    ((BoltRpcServer) server)
-        .getServer()
-        .option(
-            BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER,
-            new FrontChannelHandlers(guard::inboundHandlers));
+  static RpcServer createServer(InetSocketAddress address, RaftPeerAuthenticator guard) {
+    com.alipay.remoting.rpc.RpcServer bolt =
+        new com.alipay.remoting.rpc.RpcServer(
+            address.getAddress().getHostAddress(),
+            address.getPort(),
+            /* manageConnection= */ true,
+            /* syncStop= */ false);
+    bolt.option(
+        BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER,
+        new FrontChannelHandlers(guard::inboundHandlers));
+    RpcServer server = new BoltRpcServer(bolt);
+    RaftRpcServerFactory.addRaftRequestProcessors(server);
+    return server;
   }
 
   @Override

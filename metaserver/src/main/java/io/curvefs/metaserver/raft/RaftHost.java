@@ -7,7 +7,6 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReadOnlyOption;
-import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
@@ -86,7 +85,7 @@ public final class RaftHost implements AutoCloseable {
   }
 
   private final HostPort name;
-  private final HostPort listen;
+  private final InetSocketAddress bound;
   private final RaftAddresses addresses;
   private final RaftPeerAuthenticator guard;
   private final String cluster;
@@ -110,7 +109,8 @@ public final class RaftHost implements AutoCloseable {
    * Starts listening for Raft traffic.
    *
    * @param name this server's permanent name in all groups
-   * @param listen the address at which other servers reach it; its port is bound
+   * @param listen the address to bind, which may be a wildcard or differ from the one that other
+   *     servers connect to
    * @param addresses the addresses of the other servers
    * @param guard authenticates all connections
    * @param cluster part of every group's name on the wire, so that servers of another cluster are
@@ -132,7 +132,7 @@ public final class RaftHost implements AutoCloseable {
       Consumer<String> fatal)
       throws IOException {
     this.name = name;
-    this.listen = listen;
+    this.bound = localAddress(listen);
     this.addresses = addresses;
     this.guard = guard;
     this.cluster = cluster;
@@ -140,8 +140,7 @@ public final class RaftHost implements AutoCloseable {
     this.settings = settings;
     this.fatal = fatal;
     this.logs = new LogWriteWatchdog(System::nanoTime, fatal);
-    this.rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
-    AddressedRpcFactory.installAuthenticator(rpcServer, guard);
+    this.rpcServer = AddressedRpcFactory.createServer(bound, guard);
     if (!listening(rpcServer)) {
       throw new IOException("cannot listen for Raft on " + listen + ": is the port in use?");
     }
@@ -152,6 +151,24 @@ public final class RaftHost implements AutoCloseable {
       throw e;
     }
     watchdogExecutor.scheduleWithFixedDelay(this.logs::check, 1, 1, TimeUnit.SECONDS);
+  }
+
+  /** Resolves the address and checks that it belongs to this host, because Bolt gives no cause. */
+  private static InetSocketAddress localAddress(HostPort listen) throws IOException {
+    InetSocketAddress address = listen.resolve();
+    if (address.isUnresolved()) {
+      throw new IOException("cannot listen for Raft on " + listen + ": unknown host name");
+    }
+    try (ServerSocket probe = new ServerSocket()) {
+      probe.bind(new InetSocketAddress(address.getAddress(), 0), 1);
+      return address;
+    } catch (IOException e) {
+      throw new IOException(
+          ("cannot listen for Raft on %s (%s): --listen needs an address of this host or"
+                  + " 0.0.0.0; a NAT address belongs in --peers")
+              .formatted(listen, e.getMessage()),
+          e);
+    }
   }
 
   private static boolean listening(RpcServer rpcServer) {
@@ -369,7 +386,7 @@ public final class RaftHost implements AutoCloseable {
   /** Returns whether the port is free. Bolt does not wait for its listening socket to close. */
   private boolean isPortReleased() {
     try (ServerSocket probe = new ServerSocket()) {
-      probe.bind(new InetSocketAddress(listen.port()), 1); // the wildcard address, as Bolt binds it
+      probe.bind(bound, 1);
       return true;
     } catch (IOException e) {
       return false;

@@ -195,7 +195,7 @@ public final class MetaServer implements AutoCloseable {
         closeOnShutdown(
             new RaftHost(
                 directory.raftName(),
-                MetaServerConfig.raftAddress(address()),
+                MetaServerConfig.raftAddress(config.listen()),
                 raftAddresses,
                 keys.peerAuthenticator(),
                 directory.raftTag(),

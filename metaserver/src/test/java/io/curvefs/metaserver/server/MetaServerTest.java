@@ -3,6 +3,9 @@ package io.curvefs.metaserver.server;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.net.Socket;
+import java.util.stream.Stream;
+import org.junit.jupiter.params.provider.CsvSource;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.membership.EmptyReplicaGuard;
@@ -44,10 +47,13 @@ class MetaServerTest {
   }
 
   private MetaServerConfig config(int id, Map<ServerId, HostPort> peers) {
-    ServerId server = new ServerId(id);
+    return config(id, peers.get(new ServerId(id)), peers);
+  }
+
+  private MetaServerConfig config(int id, HostPort listen, Map<ServerId, HostPort> peers) {
     return new MetaServerConfig(
-        server,
-        peers.get(server),
+        new ServerId(id),
+        listen,
         directory,
         peers,
         List.of(),
@@ -104,6 +110,45 @@ class MetaServerTest {
     stopped.set(true);
     scrapes.join();
     assertThat(blockCache()).as("of memory that is gone").isNaN();
+  }
+
+  /** In the last row, the address in --peers is not the bound one, as behind NAT. */
+  @ParameterizedTest
+  @CsvSource({
+    "127.0.0.1, 127.0.0.1, 127.0.0.1",
+    "0.0.0.0, 127.0.0.1, 127.0.0.1 127.0.0.2",
+    "127.0.0.2, 127.0.0.1, 127.0.0.2"
+  })
+  void both_ports_are_bound_to_the_listen_address(String listen, String published, String reachable)
+      throws IOException {
+    int port = FreePorts.pair();
+    Map<ServerId, HostPort> peers = Map.of(new ServerId(1), new HostPort(published, port));
+    MetaServer server = start(config(1, new HostPort(listen, port), peers));
+    try {
+      for (int each : List.of(port, port + 1)) {
+        assertThat(Stream.of("127.0.0.1", "127.0.0.2").filter(host -> accepts(host, each)))
+            .containsExactly(reachable.split(" "));
+      }
+    } finally {
+      server.close();
+    }
+  }
+
+  private static boolean accepts(String host, int port) {
+    try (Socket socket = new Socket(host, port)) {
+      return socket.isConnected();
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  @Test
+  void a_listen_address_of_another_host_is_not_reported_as_a_port_in_use() {
+    HostPort foreign = new HostPort("192.0.2.1", FreePorts.pair()); // only bound, never contacted
+    Map<ServerId, HostPort> peers =
+        Map.of(new ServerId(1), new HostPort("127.0.0.1", foreign.port()));
+    assertThatThrownBy(() -> start(config(1, foreign, peers)))
+        .hasMessageContaining("--listen needs an address of this host");
   }
 
   private double blockCache() {
