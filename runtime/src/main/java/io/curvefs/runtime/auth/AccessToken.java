@@ -15,7 +15,7 @@ import java.util.random.RandomGenerator;
  * format is {@code curvefs1_} followed by the content and its CRC32C in base64url.
  */
 public record AccessToken(TokenContent content) {
-  private static final String PREFIX = "curvefs1_";
+  static final String PREFIX = "curvefs1_";
   private static final int ID_BITS = 48;
 
   /**

@@ -32,6 +32,11 @@ public sealed interface TokenSource {
    */
   List<AccessToken> read() throws IOException;
 
+  /** Describes the malformed lines that {@link #read} skips, each with its file and line number. */
+  default List<String> skippedLines() {
+    return List.of();
+  }
+
   /** Describes the source for messages. */
   String location();
 
@@ -93,26 +98,18 @@ public sealed interface TokenSource {
   record TextSource(String text, String location) implements TokenSource {
     @Override
     public List<AccessToken> read() throws IOException {
-      List<AccessToken> tokens = new ArrayList<>();
-      try {
-        words().forEach(word -> tokens.add(0, AccessToken.parse(word)));
-      } catch (IllegalArgumentException e) {
+      ParsedTokens parsed = ParsedTokens.parse(text, location);
+      if (!parsed.errors().isEmpty()) {
         throw new IOException(
-            "what %s holds is no token (%s): copy the whole line that 'curvefs cluster token create' prints"
-                .formatted(location, e.getMessage()),
-            e);
+            parsed.errors().get(0)
+                + ": copy the whole line that 'curvefs cluster token create' prints");
       }
+      List<AccessToken> tokens = parsed.tokens();
       if (tokens.isEmpty()) {
         throw new IOException(
             "no token in " + location + ": 'curvefs cluster token create' prints one");
       }
       return tokens;
-    }
-
-    Stream<String> words() {
-      return text.lines()
-          .map(line -> line.replaceAll("#.*|[\"'\\s\u00c2\u00a0]", ""))
-          .filter(word -> !word.isEmpty());
     }
 
     /** Omits the tokens, so that they never reach a log. */
@@ -155,33 +152,39 @@ public sealed interface TokenSource {
 
     @Override
     public List<AccessToken> read() {
-      List<AccessToken> tokens = new ArrayList<>();
+      return files().stream().flatMap(file -> readValid(file).stream()).toList();
+    }
+
+    @Override
+    public List<String> skippedLines() {
+      return files().stream().flatMap(file -> parse(file).errors().stream()).toList();
+    }
+
+    private List<Path> files() {
+      List<Path> files = new ArrayList<>();
       for (Path directory : directories) {
-        tokens.addAll(readValid(directory.resolve(FILE)));
-        try (Stream<Path> files = Files.list(directory.resolve(DROP_IN_DIRECTORY))) {
-          files.sorted().forEach(file -> tokens.addAll(readValid(file)));
+        files.add(directory.resolve(FILE));
+        try (Stream<Path> dropIns = Files.list(directory.resolve(DROP_IN_DIRECTORY))) {
+          dropIns.sorted().forEach(files::add);
         } catch (IOException | UncheckedIOException e) {
           // the directory does not exist
         }
       }
-      return tokens;
+      return files;
     }
 
     /** Returns the well-formed tokens of a file. */
     public static List<AccessToken> readValid(Path file) {
-      List<AccessToken> tokens = new ArrayList<>();
+      return parse(file).tokens();
+    }
+
+    private static ParsedTokens parse(Path file) {
       try {
-        for (String word : new TextSource(new FileSource(file).text(), "").words().toList()) {
-          try {
-            tokens.add(0, AccessToken.parse(word));
-          } catch (IllegalArgumentException e) {
-            // the other lines may be valid
-          }
-        }
+        return ParsedTokens.parse(new FileSource(file).text(), file.toString());
       } catch (IOException e) {
         // the file does not exist or belongs to another user
+        return new ParsedTokens(List.of(), List.of());
       }
-      return tokens;
     }
 
     /** Appends a token to a file. A new file is accessible only to its owner. */

@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClientCredentials {
   private static final int PRESENTED_TOKENS_MAX = 16;
+  private static final int REPORTED_LINES_MAX = 3;
 
   /** Null for {@link #anonymous} credentials. */
   private final @Nullable TokenSource source;
@@ -26,6 +27,7 @@ public final class ClientCredentials {
   private final String fileSystem;
 
   private volatile List<AccessToken> loadedTokens = List.of();
+  private volatile List<String> skippedLines = List.of();
   private volatile boolean isLoaded;
 
   /** A token obtained from the cluster itself. */
@@ -97,6 +99,7 @@ public final class ClientCredentials {
     }
     try {
       loadedTokens = source == null ? List.of() : source.read();
+      skippedLines = source == null ? List.of() : source.skippedLines();
       isLoaded = true;
     } catch (IOException e) {
       throw new ErrorCodeException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
@@ -222,6 +225,24 @@ public final class ClientCredentials {
         ("authentication required: no token found for the cluster at %s; run 'curvefs"
                 + " cluster token create' on a metaserver host, and put its output into %s")
             .formatted(server, tokenLocation()));
+  }
+
+  /**
+   * Adds the malformed lines of the token files to an authentication failure, because one of them
+   * may be the token that the user meant.
+   */
+  ErrorCodeException withSkippedLines(ErrorCodeException failure) {
+    List<String> lines = skippedLines;
+    if (lines.isEmpty()) {
+      return failure;
+    }
+    int shown = Math.min(lines.size(), REPORTED_LINES_MAX);
+    return new ErrorCodeException(
+        failure.errorCode(),
+        failure.getMessage()
+            + "; skipped "
+            + String.join("; ", lines.subList(0, shown))
+            + (shown < lines.size() ? "; and " + (lines.size() - shown) + " more" : ""));
   }
 
   private String tokenLocation() {

@@ -252,8 +252,10 @@ final class RpcConnection {
         .exceptionallyCompose(
             failure -> {
               channel.close();
-              if (RpcErrors.isAuthFailure(failure)) {
+              if (RpcErrors.isAuthFailure(failure)
+                  && RpcErrors.unwrap(failure) instanceof ErrorCodeException refusal) {
                 credentials.invalidateTokens();
+                return setupFailed(credentials.withSkippedLines(refusal));
               }
               return setupFailed(failure);
             });
@@ -398,7 +400,7 @@ final class RpcConnection {
       isAuthRejected = true;
       // if the client has tokens, authentication was enabled after this connection was opened
       if (isPlain) {
-        return hasTokens ? unreachable(refusal) : credentials.missingTokenError(address);
+        return hasTokens ? unreachable(refusal) : credentials.withSkippedLines(credentials.missingTokenError(address));
       }
       return refusal;
     }

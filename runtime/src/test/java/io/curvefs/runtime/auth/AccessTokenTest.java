@@ -3,6 +3,7 @@ package io.curvefs.runtime.auth;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.util.Map;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeyMaterial;
@@ -99,6 +100,33 @@ class AccessTokenTest {
         .hasMessageContaining("truncated")
         .hasMessageNotContaining("curvefs1_");
     assertThat(TOKEN).hasToString("token abcdef012345");
+  }
+
+  @Test
+  void a_damaged_token_is_reported_with_its_file_line_and_cause() throws IOException {
+    Path file = directory.resolve("tokens");
+    Keyring keyring = new Keyring(List.of(directory));
+    String text = TOKEN.text();
+    Map<String, String> causes =
+        Map.of(
+            text.substring(0, 60),
+            "it is truncated or mistyped",
+            text.substring(0, 40) + "\n" + text.substring(40, 80) + "\n" + text.substring(80),
+            "it is wrapped over 3 lines",
+            "CURVEFS_TOKEN=" + text,
+            "other text precedes it",
+            text + text,
+            "the line has more than one token",
+            text.substring(20),
+            "it does not start with curvefs1_");
+    for (Map.Entry<String, String> damage : causes.entrySet()) {
+      Files.writeString(file, "# ours\r\n\r\n" + damage.getKey() + "\n" + text + "\n");
+      String expected = file + ", line 3: invalid token (" + damage.getValue() + ")";
+
+      assertThatThrownBy(new TokenSource.FileSource(file)::read).hasMessageStartingWith(expected);
+      assertThat(keyring.skippedLines()).containsExactly(expected);
+      assertThat(keyring.read()).containsExactly(TOKEN);
+    }
   }
 
   @Test
