@@ -1,5 +1,6 @@
 package io.curvefs.cli.backup;
 
+import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -56,6 +57,9 @@ public final class BackupCommand extends MetaServerRequestCommand {
       }
       whole.publish();
       printSummary(whole.target(), saved);
+      if (CompressionFormat.ofName(file).isPresent()) {
+        System.err.println("curvefs: warning: " + file + " is not compressed, despite its name");
+      }
       return 0;
     }
   }

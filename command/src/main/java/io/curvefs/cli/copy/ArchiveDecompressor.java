@@ -1,13 +1,12 @@
 package io.curvefs.cli.copy;
 
+import io.curvefs.cli.support.CompressionFormat;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Arrays;
-import java.util.HexFormat;
-import java.util.Map;
 import org.apache.commons.compress.archivers.tar.TarConstants;
 import org.apache.commons.compress.compressors.bzip2.BZip2CompressorInputStream;
 import org.apache.commons.compress.compressors.gzip.GzipCompressorInputStream;
@@ -18,14 +17,6 @@ import org.apache.commons.compress.compressors.gzip.GzipCompressorInputStream;
  */
 final class ArchiveDecompressor extends InputStream {
   private static final int BUFFER_BYTES = 64 << 10;
-
-  /** Formats that need another program, by their magic numbers. */
-  private static final Map<String, String> UNSUPPORTED =
-      Map.of(
-          "28b52ffd", "is compressed with zstd: use 'zstd -dc ARCHIVE | curvefs copy - DST'",
-          "fd377a585a00", "is compressed with xz: use 'xz -dc ARCHIVE | curvefs copy - DST'",
-          "04224d18", "is compressed with lz4: use 'lz4 -dc ARCHIVE | curvefs copy - DST'",
-          "504b0304", "is a zip archive: unpack it to a local directory and copy that");
 
   private final InputStream compressed;
   private final boolean isGzip;
@@ -55,11 +46,15 @@ final class ArchiveDecompressor extends InputStream {
     if (isGzip || BZip2CompressorInputStream.matches(start, start.length)) {
       return new BufferedInputStream(new ArchiveDecompressor(in, isGzip), BUFFER_BYTES);
     }
-    String magic = HexFormat.of().formatHex(start);
-    for (Map.Entry<String, String> format : UNSUPPORTED.entrySet()) {
-      if (magic.startsWith(format.getKey())) {
-        throw new IOException("the file " + format.getValue());
-      }
+    CompressionFormat other = CompressionFormat.ofContent(start).orElse(null);
+    if (other == CompressionFormat.ZIP) {
+      throw new IOException(
+          "the file is a zip archive: unpack it to a local directory and copy that");
+    }
+    if (other != null) {
+      throw new IOException(
+          "the file is compressed with %s: use '%s ARCHIVE | curvefs copy - DST'"
+              .formatted(other.program(), other.decompressCommand()));
     }
     return in;
   }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.backup.AtomicFileReplacement;
 import io.curvefs.cli.backup.MetadataSnapshot;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
@@ -57,7 +58,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       paramLabel = "FILE",
       description =
           "Output file, replaced only when the new dump is complete; compressed if it ends"
-              + " in .gz. '-' is standard output.")
+              + " in .gz. '-' is standard output, for other compressors.")
   private Path file;
 
   @Option(
@@ -85,11 +86,18 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       printSummary(dump(new ErrorCheckingOutputStream(System.out)), System.err);
       return 0;
     }
+    CompressionFormat format = CompressionFormat.ofName(file).orElse(null);
+    if (format != null && format != CompressionFormat.GZIP) {
+      throw new IOException(
+          ("%s: dump compresses only with gzip: use a name that ends in .gz, or 'curvefs dump"
+                  + " %s - | %s > FILE'")
+              .formatted(file, name, format.program()));
+    }
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       DumpSummary dumped;
       try (OutputStream plain = Files.newOutputStream(whole.partial());
           OutputStream out =
-              file.toString().endsWith(".gz") ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
+              format != null ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
         dumped = dump(out);
       }
       whole.publish();

@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.support.CompressionFormat;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
@@ -26,7 +27,6 @@ public final class DumpReader {
   /** An extended attribute takes at most 400 KB; the rest is for its path. */
   private static final int LINE_BYTES_MAX = 8 << 20;
 
-  private static final byte[] GZIP = {0x1f, (byte) 0x8b};
   private static final byte[] UTF_16_LITTLE = {(byte) 0xff, (byte) 0xfe};
   private static final byte[] UTF_16_BIG = {(byte) 0xfe, (byte) 0xff};
   private static final byte[] BACKUP = "CURVEFSB".getBytes(StandardCharsets.US_ASCII);
@@ -68,18 +68,32 @@ public final class DumpReader {
       throw new IOException(
           source + " was saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8'");
     }
+    CompressionFormat format =
+        CompressionFormat.ofContent(peek(bytes, CompressionFormat.MAGIC_BYTES_MAX)).orElse(null);
+    if (format == null) {
+      return bytes;
+    }
+    if (format != CompressionFormat.GZIP) {
+      throw new IOException(
+          "%s is compressed with %s: use '%s FILE | curvefs load NAME -'"
+              .formatted(source, format.program(), format.decompressCommand()));
+    }
     try {
-      return beginsWith(bytes, GZIP) ? new GZIPInputStream(bytes, BUFFER_BYTES) : bytes;
+      return new GZIPInputStream(bytes, BUFFER_BYTES);
     } catch (EOFException | ZipException e) {
       throw badlyCompressed(e);
     }
   }
 
   private static boolean beginsWith(BufferedInputStream bytes, byte[] first) throws IOException {
-    bytes.mark(first.length);
-    boolean does = Arrays.equals(bytes.readNBytes(first.length), first);
+    return Arrays.equals(peek(bytes, first.length), first);
+  }
+
+  private static byte[] peek(BufferedInputStream bytes, int count) throws IOException {
+    bytes.mark(count);
+    byte[] start = bytes.readNBytes(count);
     bytes.reset();
-    return does;
+    return start;
   }
 
   private DumpHeader readHeader() throws IOException {

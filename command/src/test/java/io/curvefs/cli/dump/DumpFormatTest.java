@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.util.HexFormat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -235,6 +236,8 @@ class DumpFormatTest {
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
     assertRefused(GOLDEN.replace("\"version\":1", "\"version\":4").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
+    assertRefused(HexFormat.of().parseHex("28b52ffd0458"), "zstd -dc FILE | curvefs load");
+    assertRefused(HexFormat.of().parseHex("fd377a585a0000"), "xz -dc FILE | curvefs load");
     assertRefused("CURVEFSB\0\0".getBytes(UTF_8), "curvefs restore");
     assertRefused("{\"Setting\": {}}\n".getBytes(UTF_8), "is not a dump");
   }

@@ -2,6 +2,8 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
+import java.util.stream.Stream;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
@@ -58,6 +60,24 @@ class BadInputTest {
   @AfterAll
   static void unmount() {
     mount.unmount();
+  }
+
+  @Test
+  void a_file_name_never_promises_a_compression_that_is_not_applied() throws IOException {
+    for (String name : List.of("a.jsonl.zst", "a.xz", "a.BZ2", "a.lz4", "a.zip")) {
+      assertThat(inCluster("dump", fileSystem, dir.resolve(name)).oneLineError())
+          .contains(name, "only with gzip", "curvefs dump " + fileSystem + " - | ");
+    }
+    assertThat(dir).isEmptyDirectory();
+
+    inCluster("dump", fileSystem, dir.resolve("a.GZ")).ok();
+    assertThat(Files.readAllBytes(dir.resolve("a.GZ"))).startsWith(0x1f, 0x8b);
+    assertThat(inCluster("backup", dir.resolve("b.gz")).ok().err()).contains("is not compressed");
+  }
+
+  private static Shell.Result inCluster(Object... command) {
+    return InProcessCommand.curvefs(
+        Stream.concat(Stream.of(command), Stream.of("--meta", cluster.addresses())).toArray());
   }
 
   private String mountError(Object spec, Object directory, String options) {
