@@ -104,6 +104,22 @@ class PackageTest {
         .containsExactly("old", "new", "bin", "lib", "libexec");
   }
 
+  /** needrestart evaluates the file as Perl, after its own defaults. */
+  @Test
+  void needrestart_is_told_to_skip_every_unit_and_keeps_its_defaults() {
+    String script =
+        """
+        cd "$checkout"/packaging/systemd
+        perl -e 'our %nrconf = (override_rc => {qr(^dbus) => 0});
+          defined do "../debian/needrestart.conf" or die "$@$!";
+          for my $unit (@ARGV) {
+            my ($rule) = grep { $unit =~ $_ } keys %{$nrconf{override_rc}};
+            print "$unit\\n" if !$rule || $nrconf{override_rc}{$rule};
+          }' *.service dbus.service cron.service
+        """;
+    assertThat(run(script).ok().out().lines()).containsExactly("cron.service");
+  }
+
   @Test
   void the_cache_service_runs_memcached_on_the_configured_ssds() {
     String settings =

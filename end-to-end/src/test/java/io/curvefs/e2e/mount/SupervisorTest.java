@@ -72,6 +72,29 @@ class SupervisorTest {
             .formatted(variables, Checkout.MOUNT, source(), mount.root(), arguments));
   }
 
+  /** The helper of an updated JDK refuses to start programs for a JVM of the old version. */
+  @Test
+  void a_mount_unmounts_itself_after_a_java_update() {
+    String copyJdk =
+        """
+        cp -as "$(readlink -f '%s')" jdk
+        for file in bin/java lib/libjli.so lib/server/libjvm.so lib/jspawnhelper; do
+          cp --remove-destination "$(readlink -f "jdk/$file")" "jdk/$file"
+        done
+        """;
+    Shell.bash(directory, copyJdk.formatted(System.getProperty("java.home")));
+    Mount mount = cluster.unmounted(other.fileSystem());
+    launch(mount, "JAVA_HOME=$PWD/jdk", "-o norestart").ok();
+    ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
+    assertThat(process.info().command().orElseThrow()).endsWith("/jdk/bin/java");
+    Shell.bash(directory, "cp --remove-destination /bin/false jdk/lib/jspawnhelper");
+
+    process.destroy();
+    Mount.awaitEnd(process);
+
+    assertThat(mount.isMounted()).isFalse();
+  }
+
   private Mount mountWith(String variables) {
     Mount mount = cluster.unmounted(other.fileSystem());
     launch(mount, variables, "").ok();
