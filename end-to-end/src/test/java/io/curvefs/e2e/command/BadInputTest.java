@@ -75,6 +75,15 @@ class BadInputTest {
     assertThat(inCluster("backup", dir.resolve("b.gz")).ok().err()).contains("is not compressed");
   }
 
+  @Test
+  void a_listen_address_that_the_host_lacks_is_not_reported_as_a_port_in_use() {
+    String script =
+        "ip link set lo up; exec \"$0\" metaserver --no-auth --id 1 --listen 192.0.2.1:6700"
+            + " --data-dir \"$1\"";
+    assertThat(Shell.run("unshare", "-n", "sh", "-ec", script, Checkout.CURVEFS, dir).err())
+        .contains("--listen needs an address of this host");
+  }
+
   private static Shell.Result inCluster(Object... command) {
     return InProcessCommand.curvefs(
         Stream.concat(Stream.of(command), Stream.of("--meta", cluster.addresses())).toArray());

@@ -142,15 +142,6 @@ class MetaServerTest {
     }
   }
 
-  @Test
-  void a_listen_address_of_another_host_is_not_reported_as_a_port_in_use() {
-    HostPort foreign = new HostPort("192.0.2.1", FreePorts.pair()); // only bound, never contacted
-    Map<ServerId, HostPort> peers =
-        Map.of(new ServerId(1), new HostPort("127.0.0.1", foreign.port()));
-    assertThatThrownBy(() -> start(config(1, foreign, peers)))
-        .hasMessageContaining("--listen needs an address of this host");
-  }
-
   private double blockCache() {
     return MeterValues.of(registry).get("curvefs.store.block.cache.bytes");
   }
