@@ -1,7 +1,7 @@
 package io.curvefs.cli.backup;
 
-import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;

@@ -1,11 +1,11 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.backup.AtomicFileReplacement;
 import io.curvefs.cli.backup.MetadataSnapshot;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
@@ -96,8 +96,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       DumpSummary dumped;
       try (OutputStream plain = Files.newOutputStream(whole.partial());
-          OutputStream out =
-              format != null ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
+          OutputStream out = format != null ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
         dumped = dump(out);
       }
       whole.publish();

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.raft;
 
-import java.net.InetSocketAddress;
-import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.remoting.ConnectionEventType;
 import com.alipay.remoting.ExtendedNettyChannelHandler;
 import com.alipay.remoting.config.BoltClientOption;
@@ -12,6 +10,7 @@ import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
 import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.InvokeContext;
+import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcServer;
@@ -22,6 +21,7 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import com.alipay.sofa.jraft.util.SPI;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import io.netty.channel.ChannelHandler;
+import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
@@ -67,10 +67,7 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   static RpcServer createServer(InetSocketAddress address, RaftPeerAuthenticator guard) {
     com.alipay.remoting.rpc.RpcServer bolt =
         new com.alipay.remoting.rpc.RpcServer(
-            address.getAddress().getHostAddress(),
-            address.getPort(),
-            /* manageConnection= */ true,
-            /* syncStop= */ false);
+            address.getAddress().getHostAddress(), address.getPort(), /* manageConnection= */ true);
     bolt.option(
         BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER,
         new FrontChannelHandlers(guard::inboundHandlers));

@@ -25,8 +25,7 @@ class DamagedTokenFileTest {
     try (AuthenticatedServers servers = new AuthenticatedServers(directory, 1)) {
       servers.start(1);
       AccessToken valid = servers.create(servers.admin(1), Grant.newBuilder());
-      AccessToken foreign =
-          ClusterKey.generate(new SecureRandom()).issue(valid.grant(), List.of());
+      AccessToken foreign = ClusterKey.generate(new SecureRandom()).issue(valid.grant(), List.of());
       AccessToken rejected =
           new AccessToken(
               valid.content().toBuilder().setSigned(foreign.content().getSigned()).build());

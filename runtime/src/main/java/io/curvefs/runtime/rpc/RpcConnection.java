@@ -400,7 +400,9 @@ final class RpcConnection {
       isAuthRejected = true;
       // if the client has tokens, authentication was enabled after this connection was opened
       if (isPlain) {
-        return hasTokens ? unreachable(refusal) : credentials.withSkippedLines(credentials.missingTokenError(address));
+        return hasTokens
+            ? unreachable(refusal)
+            : credentials.withSkippedLines(credentials.missingTokenError(address));
       }
       return refusal;
     }
