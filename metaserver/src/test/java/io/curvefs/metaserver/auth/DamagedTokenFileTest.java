@@ -24,7 +24,7 @@ class DamagedTokenFileTest {
   void every_authentication_failure_names_the_skipped_line() throws Exception {
     try (AuthenticatedServers servers = new AuthenticatedServers(directory, 1)) {
       servers.start(1);
-      AccessToken valid = servers.create(servers.admin(1), Grant.newBuilder());
+      AccessToken valid = servers.create(servers.admin(1), Grant.newBuilder().setId(1));
       AccessToken foreign = ClusterKey.generate(new SecureRandom()).issue(valid.grant(), List.of());
       AccessToken rejected =
           new AccessToken(
@@ -36,7 +36,7 @@ class DamagedTokenFileTest {
         RpcClient client =
             servers.client(ClientCredentials.of(new Keyring(List.of(directory)), ""));
 
-        assertThatThrownBy(() -> servers.create(client, Grant.newBuilder()))
+        assertThatThrownBy(() -> servers.create(client, Grant.newBuilder().setId(1)))
             .hasMessageEndingWith(
                 "; skipped " + file + ", line 2: invalid token (it is truncated or mistyped)");
       }
