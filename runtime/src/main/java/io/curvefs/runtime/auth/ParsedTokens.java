@@ -15,8 +15,9 @@ record ParsedTokens(List<AccessToken> tokens, List<String> errors) {
   static ParsedTokens parse(String text, String location) {
     List<AccessToken> tokens = new ArrayList<>();
     List<String> errors = new ArrayList<>();
+    // (?s): the byte 0x85, which occurs in UTF-8 characters, must not end a comment
     List<String> words =
-        text.lines().map(line -> line.replaceAll("#.*|[\"'\\s\u00c2\u00a0]", "")).toList();
+        text.lines().map(line -> line.replaceAll("(?s)#.*|[\"'\\s\u00c2\u00a0]", "")).toList();
     for (int i = 0; i < words.size(); i++) {
       if (words.get(i).isEmpty()) {
         continue;
