@@ -79,7 +79,8 @@ class AccessTokenTest {
     Path file = directory.resolve("token");
     String text = TOKEN.text();
     for (String saved :
-        List.of(text, "\uFEFF" + text + "\r\n", "# für Åsa und uns\n\n  \"" + text + "\"\t# ours\r")) {
+        List.of(
+            text, "\uFEFF" + text + "\r\n", "# für Åsa und uns\n\n  \"" + text + "\"\t# ours\r")) {
       for (Charset charset :
           List.of(StandardCharsets.UTF_8, StandardCharsets.UTF_16LE, StandardCharsets.UTF_16BE)) {
         Files.writeString(file, saved, charset);
