@@ -108,7 +108,11 @@ final class TokenCommand {
             Instant.now().getEpochSecond() + DurationFormat.seconds("--expires", expires));
       }
       try (AdminClient client = connect()) {
+        // first, so that a failure here leaves no token that was never printed
+        List<String> warnings =
+            readOnly ? ReadOnlyTokenWarnings.find(client, grant.getFileSystemName()) : List.of();
         AccessToken token = create(client, grant, note);
+        warnings.forEach(warning -> System.err.println("curvefs: warning: " + warning));
         if (json) {
           JsonOutput.print(toJson(token.grant()).with("token", token.text()));
         } else {

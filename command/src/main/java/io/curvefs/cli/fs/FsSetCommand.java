@@ -5,11 +5,13 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.SetReadOnlyKeysRequest;
 import io.curvefs.proto.SetTrashRequest;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
@@ -44,6 +46,14 @@ final class FsSetCommand extends FileSystemArgumentCommand {
 
     @ArgGroup(exclusive = false, multiplicity = "1")
     private @Nullable BucketUpdateOptions bucket;
+
+    @ArgGroup(exclusive = false, multiplicity = "1")
+    private @Nullable ReadOnlyKeyOptions readOnlyKeys;
+
+    @Option(
+        names = "--no-read-only-keys",
+        description = "Remove the read-only keys; read-only tokens receive the write keys again.")
+    private boolean removeReadOnlyKeys;
   }
 
   @Override
@@ -54,6 +64,11 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       setKeys(keysAlone);
     } else if (bucket != null) {
       setBucket(bucket);
+    }
+    if (setting.readOnlyKeys != null) {
+      setReadOnlyKeys(setting.readOnlyKeys.keys());
+    } else if (setting.removeReadOnlyKeys) {
+      setReadOnlyKeys(null);
     }
     if (setting.trash != null) {
       setTrash(setting.trash);
@@ -111,6 +126,24 @@ final class FsSetCommand extends FileSystemArgumentCommand {
         CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
     System.out.println(
         "'" + name + "' has new keys for its bucket; mounts use them within seconds");
+  }
+
+  private void setReadOnlyKeys(@Nullable BucketKeys keys) throws IOException {
+    SetReadOnlyKeysRequest.Builder request =
+        SetReadOnlyKeysRequest.newBuilder().setFileSystem(name);
+    if (keys != null) {
+      request.setKeys(keys);
+    }
+    try (AdminClient client = connect()) {
+      client.callCoordinatorIfSupported(
+          CoordinateRequest.newBuilder().setSetReadOnlyKeys(request), "upgrade all of them first");
+    }
+    System.out.println(
+        keys == null
+            ? "'" + name + "' has no read-only keys: read-only tokens receive its write keys"
+            : "read-only tokens no longer receive the write keys of '"
+                + name
+                + "'; replace the write keys if such a token has already been used");
   }
 
   private void setQuarantine(int seconds) throws IOException {

@@ -63,6 +63,7 @@ public final class FileSystemStatusReport {
       described.put("requester_pays", options.getRequesterPays());
       described.put(
           "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
+      described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
     }
     return described
         .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())

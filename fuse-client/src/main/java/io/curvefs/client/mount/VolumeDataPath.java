@@ -70,7 +70,7 @@ final class VolumeDataPath implements DataPath {
       for (int number : volumes.numbers()) {
         openVolume(number, deadline, options.readOnly());
       }
-      contents.startMaintenance();
+      contents.startMaintenance(options.readOnly());
       opened = true;
     } finally {
       if (!opened) {

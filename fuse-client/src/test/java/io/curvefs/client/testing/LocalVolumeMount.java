@@ -65,7 +65,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     for (int number : volumes.numbers()) {
       contents.openVolume(number);
     }
-    contents.startMaintenance();
+    contents.startMaintenance(false);
     vfs =
         new Vfs(
             namespace,

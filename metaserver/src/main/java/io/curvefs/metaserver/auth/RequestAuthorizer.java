@@ -71,6 +71,38 @@ public record RequestAuthorizer(
             + " upgrade clients that do not support tokens");
   }
 
+  private static ErrorCodeException readOnlyError(Grant grant) {
+    return new ErrorCodeException(ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only");
+  }
+
+  /** Has no default, so that a new kind of read request must be classified. */
+  private static boolean needsWriteAccess(ReadRequest.KindCase kind) {
+    return switch (kind) {
+      case GET_DISCARDS -> true; // takes freed blocks, and releases them for reuse
+      case LOOKUP,
+          GET_INODES,
+          LIST_DIRECTORY,
+          OPEN,
+          GET_CHUNKS,
+          GET_XATTR,
+          LIST_XATTRS,
+          GET_USAGE,
+          GET_FILES,
+          GET_SPACE,
+          CHECK_SPACE,
+          LIST_TRASH,
+          GET_LOCKS,
+          GET_QUOTAS,
+          SCAN_CHUNKS,
+          FIND_NAMES,
+          GET_SHARED,
+          GET_LOST_REPLY,
+          GET_CONTENTS,
+          KIND_NOT_SET ->
+          false;
+    };
+  }
+
   private final class ConnectionAuthorizer implements ConnectionHandler {
     private final InetAddress from;
     private final boolean hasTls;
@@ -125,16 +157,20 @@ public record RequestAuthorizer(
                 method,
                 ((CoordinateRequest) request).toBuilder().setAsker(caller).build(),
                 deadline);
-        case READ ->
-            authorizeTarget(((ReadRequest) request).getTarget(), method, request, deadline);
+        case READ -> {
+          ReadRequest read = (ReadRequest) request;
+          if (grant.getReadOnly() && needsWriteAccess(read.getKindCase())) {
+            throw readOnlyError(grant);
+          }
+          yield authorizeTarget(read.getTarget(), method, request, deadline);
+        }
         case KEEP_OPEN ->
             authorizeTarget(((KeepOpenRequest) request).getTarget(), method, request, deadline);
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;
           boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers take locks too
           if (grant.getReadOnly() && !locks) {
-            throw new ErrorCodeException(
-                ErrorCode.EROFS, GrantChecks.name(grant) + " is read-only");
+            throw readOnlyError(grant);
           }
           yield authorizeTarget(mutate.getTarget(), method, request, deadline);
         }

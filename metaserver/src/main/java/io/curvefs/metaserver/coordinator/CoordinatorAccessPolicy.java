@@ -61,6 +61,7 @@ final class CoordinatorAccessPolicy {
           PUT_VOLUMES,
           SET_TRASH,
           SET_BUCKET_KEYS,
+          SET_READ_ONLY_KEYS,
           SET_BUCKET,
           JOIN_SERVER,
           REMOVE_SERVER,

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
+import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
@@ -25,6 +26,13 @@ public interface CoordinatorBucketClient {
    */
   ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
       throws IOException;
+
+  /**
+   * Verifies that other keys can list and read the file system's objects. Writes nothing.
+   *
+   * @throws IOException as for {@link #claim}
+   */
+  void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException;
 
   /**
    * Deletes a bounded number of the file system's objects.

@@ -23,6 +23,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetObjectStore;
+import io.curvefs.proto.SetReadOnlyKeysRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -304,6 +305,35 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
         request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next));
   }
 
+  /** Sets or removes the keys for read-only tokens, after verifying that new ones can read. */
+  CompletableFuture<CoordinateReply> setReadOnlyKeys(
+      LeaderTerm leaderTerm, SetReadOnlyKeysRequest request) {
+    return runDeduplicated(request, () -> changeReadOnlyKeys(leaderTerm, request));
+  }
+
+  private void changeReadOnlyKeys(LeaderTerm leaderTerm, SetReadOnlyKeysRequest request)
+      throws IOException {
+    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
+    if (!request.hasKeys() && !fileSystem.hasReadOnlyKeys()) {
+      return; // nothing to remove, so the format version stays
+    }
+    CoordinatorChange.Builder change = ReadOnlyKeyChanges.validated(request, fileSystem, tables);
+    // Empty keys select the credential chain of each reader's host, which cannot be tested here.
+    if (!request.getKeys().getAccessKey().isEmpty()) {
+      try {
+        buckets.verifyReadable(fileSystem, request.getKeys());
+      } catch (IOException e) {
+        throw new ErrorCodeException(
+            ErrorCode.BAD_OBJECT_STORE,
+            "the read-only keys cannot read the bucket: " + e.getMessage());
+      }
+    }
+    if (steps.propose(leaderTerm, change).getKind() != CoordinatorOutcome.Kind.DONE) {
+      throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
+    }
+  }
+
   /**
    * Changes a file system's bucket configuration after verifying that its objects are there. If the
    * bucket name is the text of a {@link UnownedBucketMarker}, the file system releases its objects.
@@ -420,7 +450,9 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
         throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(address));
       }
     }
-    propose(leaderTerm, fileSystem, checked(next, fileSystem));
+    ObjectStoreConfig store = checked(next, fileSystem);
+    ReadOnlyKeyChanges.requireDistinct(fileSystem.getReadOnlyKeys(), store);
+    propose(leaderTerm, fileSystem, store);
   }
 
   private void propose(LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)

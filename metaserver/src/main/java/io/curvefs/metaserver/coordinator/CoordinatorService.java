@@ -15,9 +15,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
-import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ListFsRequest;
-import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
@@ -25,12 +23,10 @@ import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
-import io.curvefs.proto.Volume;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.space.VolumeUri;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -131,6 +127,7 @@ public final class CoordinatorService {
       case PUT_VOLUMES -> volumes.put(leaderTerm, request.getPutVolumes());
       case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
+      case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
       case SET_BUCKET -> jobs.setBucket(leaderTerm, request.getSetBucket());
       case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
@@ -151,7 +148,9 @@ public final class CoordinatorService {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
-      routing.setFileSystem(fileSystem).setCacheKey(tokens.cacheKey(fileSystem, caller));
+      routing
+          .setFileSystem(FileSystemSecrets.visibleTo(caller.getGrant(), fileSystem))
+          .setCacheKey(tokens.cacheKey(fileSystem, caller));
       CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
       if (shared != null) {
         routing.setCacheCluster(shared);
@@ -194,7 +193,7 @@ public final class CoordinatorService {
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       reply.addFileSystems(
           FileSystemStatus.newBuilder()
-              .setFileSystem(withoutSecrets(fileSystem))
+              .setFileSystem(FileSystemSecrets.redacted(fileSystem))
               .addAllSessions(
                   tables.sessionsOf(fileSystem.getId()).stream()
                       .map(leaderTerm.leases()::withCurrentWorker)
@@ -228,21 +227,6 @@ public final class CoordinatorService {
               CoordinatorChange.newBuilder().setSetTrash(set),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
-  }
-
-  private static FileSystem withoutSecrets(FileSystem fileSystem) {
-    ObjectStoreConfig.Builder store = fileSystem.getObjectStore().toBuilder();
-    FileSystem.Builder without =
-        fileSystem.toBuilder().setObjectStore(store.clearSecretKey().clearAccessKey());
-    for (ImportSource.Builder source : without.getSourcesBuilderList()) {
-      source.clearNonce().getStoreBuilder().clearSecretKey().clearAccessKey();
-    }
-    if (fileSystem.hasVolumeStorage()) {
-      for (Volume.Builder volume : without.getVolumeStorageBuilder().getVolumesBuilderList()) {
-        volume.setUri(VolumeUri.redacted(volume.getUri()));
-      }
-    }
-    return without.build();
   }
 
   private CompletableFuture<CoordinateReply> open(

@@ -78,6 +78,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_OBJECT_STORE -> setObjectStore(change.getSetObjectStore(), tables, rows);
+      case SET_READ_ONLY_KEYS -> ReadOnlyKeyChanges.set(change.getSetReadOnlyKeys(), tables, rows);
       case JOIN_SERVER -> ServerTableApplier.join(change.getJoinServer(), tables, rows);
       case REMOVE_SERVER -> ServerTableApplier.remove(change.getRemoveServer(), tables, rows);
       case SET_LEAVING -> ServerTableApplier.setLeaving(change.getSetLeaving(), tables, rows);

@@ -11,6 +11,7 @@ import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.UploadChecksumDetector;
+import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
@@ -74,6 +75,29 @@ final class BucketClientCache
             .requireObjectsOf(S3Location.of(fileSystem.getObjectStore()));
       }
       return UploadChecksumDetector.probedConfig(found, uuid);
+    } catch (IllegalArgumentException e) {
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  @Override
+  public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
+    String marker = ObjectKeys.marker(fileSystem.getUuid());
+    ObjectStoreConfig config =
+        fileSystem.getObjectStore().toBuilder()
+            .setAccessKey(keys.getAccessKey())
+            .setSecretKey(keys.getSecretKey())
+            .build();
+    try {
+      AddressingStyleDetector.probe(S3Location.of(config), marker); // fails fast
+      try (ObjectStore store = open(config)) {
+        List<ObjectListPage.ListedObject> found = store.list(marker, null, 1).objects();
+        if (found.isEmpty()) {
+          throw new IOException("the marker object " + marker + " was not found");
+        }
+        store.get(
+            marker, Math.toIntExact(found.get(0).bytes()), 0, 1, List.of(ByteBuffer.allocate(1)));
+      }
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }

@@ -372,12 +372,31 @@ class RequestAuthorizerTest {
   void one_that_only_reads_changes_nothing() throws Exception {
     RpcClient reader = servers.client(token("", true));
     List<Request> requests = all(OURS, "ours", session(reader, "ours", true));
-    requests.removeIf(
-        request -> request.method() == RpcMethod.READ || request.method() == RpcMethod.ENTER);
+    requests.removeIf(request -> request.method() == RpcMethod.ENTER);
 
     assertThat(
             passing(reader, requests, ErrorCode.NOT_GRANTED, ErrorCode.EROFS, ErrorCode.NO_TOKEN))
         .containsExactlyInAnyOrder(
+            "READ",
+            "READ lookup",
+            "READ get_inodes",
+            "READ list_directory",
+            "READ open",
+            "READ get_chunks",
+            "READ get_xattr",
+            "READ list_xattrs",
+            "READ get_usage",
+            "READ get_files",
+            "READ get_space",
+            "READ check_space",
+            "READ list_trash",
+            "READ get_locks",
+            "READ get_quotas",
+            "READ scan_chunks",
+            "READ find_names",
+            "READ get_shared",
+            "READ get_lost_reply",
+            "READ get_contents",
             "MUTATE set_lock",
             "MUTATE reclaim_locks",
             "KEEP_OPEN",

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -90,6 +91,13 @@ abstract class CoordinatorFixture {
             throw new IOException("nothing of it there");
           }
           return next.toBuilder().setVirtualHost(true).build();
+        }
+
+        @Override
+        public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
+          if (keys.getSecretKey().equals("wrong")) {
+            throw new IOException("access denied");
+          }
         }
 
         private void awaitAnswer() throws IOException {

@@ -128,10 +128,15 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     devices.open(number);
   }
 
-  /** Starts the background tasks that open added or missing volumes and discard freed blocks. */
-  public void startMaintenance() {
+  /**
+   * Starts the background tasks that open added or missing volumes and, unless the mount is
+   * read-only, discard freed blocks.
+   */
+  public void startMaintenance(boolean readOnly) {
     timer.scheduleWithFixedDelay(() -> devices.openMissing(meta.volumes()), 1, 1, TimeUnit.SECONDS);
-    discarder.start();
+    if (!readOnly) {
+      discarder.start();
+    }
   }
 
   /** Discards freed blocks as early as allowed, because a writer is waiting for them. */

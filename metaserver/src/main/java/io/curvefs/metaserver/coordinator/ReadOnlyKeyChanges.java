@@ -1,0 +1,72 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BucketKeys;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SetReadOnlyKeys;
+import io.curvefs.proto.SetReadOnlyKeysRequest;
+
+/** Validates and applies changes of the bucket keys that read-only tokens receive. */
+final class ReadOnlyKeyChanges {
+  private ReadOnlyKeyChanges() {}
+
+  /** Validates a request, without contacting the bucket, and returns its log entry. */
+  static CoordinatorChange.Builder validated(
+      SetReadOnlyKeysRequest request, FileSystem fileSystem, CoordinatorTables tables)
+      throws ErrorCodeException {
+    if (fileSystem.hasVolumeStorage()) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE,
+          "file system '" + fileSystem.getName() + "' is on volumes and has no bucket");
+    }
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
+    if (parked != null) {
+      throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(fileSystem.getName()));
+    }
+    SetReadOnlyKeys.Builder set = SetReadOnlyKeys.newBuilder().setFileSystem(fileSystem.getId());
+    if (request.hasKeys()) {
+      BucketKeys keys = request.getKeys();
+      if (keys.getAccessKey().isEmpty() != keys.getSecretKey().isEmpty()) {
+        throw new ErrorCodeException(
+            ErrorCode.BAD_OBJECT_STORE, "read-only keys need both an access key and a secret key");
+      }
+      requireDistinct(keys, fileSystem.getObjectStore());
+      set.setKeys(keys);
+    }
+    return FormatVersionGate.raising(
+        CoordinatorChange.newBuilder().setSetReadOnlyKeys(set),
+        tables,
+        "read-only keys can be set");
+  }
+
+  /** Rejects a configuration in which read-only tokens would receive the write keys. */
+  static void requireDistinct(BucketKeys readOnly, ObjectStoreConfig store)
+      throws ErrorCodeException {
+    if (!store.getAccessKey().isEmpty() && store.getAccessKey().equals(readOnly.getAccessKey())) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE,
+          "the read-only keys and the write keys must differ: create separate keys that can only"
+              + " list and read the bucket");
+    }
+  }
+
+  /** Applies a change in the state machine of group 0. Idempotent. */
+  static CoordinatorOutcome set(SetReadOnlyKeys set, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
+    if (fileSystem == null) {
+      return CoordinatorStateMachine.outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    FileSystem.Builder changed = fileSystem.toBuilder().clearReadOnlyKeys();
+    if (set.hasKeys()) {
+      changed.setReadOnlyKeys(set.getKeys());
+    }
+    CoordinatorStateMachine.put(rows, changed);
+    CoordinatorStateMachine.nextEpoch(tables, rows); // running mounts need the new keys
+    return CoordinatorStateMachine.done(fileSystem.getId());
+  }
+}
