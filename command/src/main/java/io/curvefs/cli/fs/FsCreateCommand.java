@@ -75,6 +75,9 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
   private String trash;
 
   @ArgGroup(exclusive = false)
+  private @Nullable ReadOnlyKeyOptions readOnlyKeys;
+
+  @ArgGroup(exclusive = false)
   private @Nullable VolumeFsCreateOptions onVolumes;
 
   @Override
@@ -92,7 +95,17 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
             .setName(name)
             .setCacheCluster(cacheCluster)
             .setTrashSeconds(DurationFormat.secondsOrOff("--trash", trash));
+    if (readOnlyKeys != null) {
+      if (onVolumes != null) {
+        throw new IllegalArgumentException(
+            "--read-only-access-key applies to --bucket, not to --volume");
+      }
+      request.setReadOnlyKeys(readOnlyKeys.keys());
+    }
     try (AdminClient client = connect()) {
+      if (request.hasReadOnlyKeys()) {
+        ReadOnlyKeyOptions.requireSupport(client);
+      }
       if (onVolumes != null) {
         System.out.println(VolumeProvisioner.create(client, request, onVolumes));
       } else if (bucket != null) {

@@ -3,22 +3,31 @@ package io.curvefs.e2e.cluster;
 import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.e2e.fixture.Warmup;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.Options;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksDBException;
 
 /** Has its own cluster, because read-only keys raise the format version permanently. */
 @Timeout(300)
 class ReadOnlyKeysTest {
+  private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
   @Test
   void a_read_only_token_works_with_keys_that_cannot_write(@TempDir Path directory)
       throws IOException {
@@ -40,9 +49,13 @@ class ReadOnlyKeysTest {
       assertThat(cluster.members("token", "create", "--read-only").ok().err())
           .contains("receives the write keys of 'train'");
 
+      awaitFormatVersion(cluster, 4);
+
       s3.denyWrites();
       s3.clearRequests();
-      cluster.fs("set", "train", "--read-only-access-key=reader", "--read-only-secret-key=two").ok();
+      cluster
+          .fs("set", "train", "--read-only-access-key=reader", "--read-only-secret-key=two")
+          .ok();
       Shell.Result created = cluster.members("token", "create", "--fs=train", "--read-only").ok();
       assertThat(created.err()).doesNotContain("warning");
       Path token = Files.writeString(directory.resolve("token"), created.out());
@@ -56,6 +69,42 @@ class ReadOnlyKeysTest {
 
       assertThat(s3.requests()).extracting(LoggedS3Request::accessKey).containsOnly("reader");
       assertThat(s3.writeRequests()).isEmpty();
+      awaitFormatVersion(cluster, 6);
+
+      cluster.createFileSystem(Storage.BUCKET, "keyless", "--read-only-access-key=");
+      assertThat(cluster.members("token", "create", "--fs=keyless", "--read-only").ok().err())
+          .doesNotContain("warning");
     }
+  }
+
+  @Test
+  void a_read_only_mount_requests_no_discards() {
+    try (Cluster cluster = new Cluster(1)) {
+      cluster.createFileSystem(Storage.VOLUME, "blocks");
+      Mount reading = cluster.mount("blocks", "ro");
+      Mount writing = cluster.mount("blocks");
+      Predicate<String> discards = name -> name.contains("operation=GET_DISCARDS");
+
+      // the reader started first, so its first poll would have been earlier
+      Await.until("a poll for discards", TIMEOUT, () -> writing.counted(discards) > 0);
+
+      assertThat(reading.counted(discards)).isZero();
+    }
+  }
+
+  /** Waits until the running metaserver has recorded a version in its Raft log store. */
+  private static void awaitFormatVersion(Cluster cluster, int version) {
+    String directory = cluster.dataDirectory(1).resolve("groups/log").toString();
+    Await.until(
+        "format version " + version,
+        TIMEOUT,
+        () -> {
+          try (Options options = new Options();
+              RocksDB logs = RocksDB.openReadOnly(options, directory)) {
+            return logs.get(new byte[5])[0] == version; // RaftLogKeys.format
+          } catch (RocksDBException e) {
+            return false; // the server has just replaced a file
+          }
+        });
   }
 }

@@ -486,7 +486,7 @@ class ArchitectureTest {
                                       "io.curvefs.bench"))
                               .or(
                                   nameMatching(
-                                      ".*[.](BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|SourceAccessOptions|VolumeFsCreateOptions)([$].*)?")))))
+                                      ".*[.](BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|VolumeFsCreateOptions)([$].*)?")))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage("picocli..");

@@ -28,6 +28,13 @@ public interface CoordinatorBucketClient {
       throws IOException;
 
   /**
+   * Verifies that other keys can list a bucket that has not been claimed yet. Writes nothing.
+   *
+   * @throws IOException as for {@link #claim}
+   */
+  void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException;
+
+  /**
    * Verifies that other keys can list and read the file system's objects. Writes nothing.
    *
    * @throws IOException as for {@link #claim}

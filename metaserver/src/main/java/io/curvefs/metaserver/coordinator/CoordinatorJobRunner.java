@@ -246,22 +246,29 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
       throw CacheClusterRequestHandler.noSuch(request.getCacheCluster(), tables);
     }
     FileSystem wanted = newFileSystem(request, tables.groups());
+    if (wanted.hasReadOnlyKeys()) {
+      ReadOnlyKeyChanges.validate(wanted.getReadOnlyKeys(), wanted);
+      // before the claim, so that wrong keys leave no marker object behind
+      ReadOnlyKeyChanges.verify(buckets::verifyListable, wanted, wanted.getReadOnlyKeys());
+    }
     if (wanted.hasVolumeStorage()) {
       VolumeRequestHandler.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
     } else if (UnownedBucketMarker.of(wanted) == null) {
       // if detached, the loader has already checked the bucket
       wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
+      ReadOnlyKeyChanges.verify(buckets::verifyReadable, wanted, wanted.getReadOnlyKeys());
     }
-    CoordinatorOutcome outcome =
-        steps.propose(
-            leaderTerm,
-            BucketOptionsGate.checked(
-                IdFloors.create(
-                    wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()),
-                wanted.getObjectStore(),
-                List.of(),
-                coordinator.tables()));
+    CoordinatorChange.Builder change =
+        BucketOptionsGate.checked(
+            IdFloors.create(wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()),
+            wanted.getObjectStore(),
+            List.of(),
+            coordinator.tables());
+    if (wanted.hasReadOnlyKeys()) {
+      change = ReadOnlyKeyChanges.raising(change, coordinator.tables());
+    }
+    CoordinatorOutcome outcome = steps.propose(leaderTerm, change);
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());
     }
@@ -319,16 +326,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
       return; // nothing to remove, so the format version stays
     }
     CoordinatorChange.Builder change = ReadOnlyKeyChanges.validated(request, fileSystem, tables);
-    // Empty keys select the credential chain of each reader's host, which cannot be tested here.
-    if (!request.getKeys().getAccessKey().isEmpty()) {
-      try {
-        buckets.verifyReadable(fileSystem, request.getKeys());
-      } catch (IOException e) {
-        throw new ErrorCodeException(
-            ErrorCode.BAD_OBJECT_STORE,
-            "the read-only keys cannot read the bucket: " + e.getMessage());
-      }
-    }
+    ReadOnlyKeyChanges.verify(buckets::verifyReadable, fileSystem, request.getKeys());
     if (steps.propose(leaderTerm, change).getKind() != CoordinatorOutcome.Kind.DONE) {
       throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
     }
@@ -503,6 +501,9 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
                   VolumeRules.merged(List.of(), request.getVolumeStorage().getVolumesList())));
     } else {
       fileSystem.setObjectStore(request.getObjectStore());
+    }
+    if (request.hasReadOnlyKeys()) {
+      fileSystem.setReadOnlyKeys(request.getReadOnlyKeys());
     }
     for (int i = 0; i < Math.max(PARTITIONS_MIN, groups.size()); i++) {
       fileSystem.addPartitionGroups(groups.get(i % groups.size()).getId());

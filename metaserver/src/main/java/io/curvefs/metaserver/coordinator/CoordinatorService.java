@@ -250,6 +250,7 @@ public final class CoordinatorService {
             .setSession(
                 request.getSession().toBuilder()
                     .setFileSystem(fileSystem.getId())
+                    .setToken(caller.getGrant().getId())
                     .setSince(coordinator.now()))
             .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
     return coordinator.propose(

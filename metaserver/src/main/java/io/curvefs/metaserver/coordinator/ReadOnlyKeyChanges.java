@@ -10,6 +10,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SetReadOnlyKeys;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
+import java.io.IOException;
 
 /** Validates and applies changes of the bucket keys that read-only tokens receive. */
 final class ReadOnlyKeyChanges {
@@ -19,6 +20,22 @@ final class ReadOnlyKeyChanges {
   static CoordinatorChange.Builder validated(
       SetReadOnlyKeysRequest request, FileSystem fileSystem, CoordinatorTables tables)
       throws ErrorCodeException {
+    validate(request.getKeys(), fileSystem);
+    SetReadOnlyKeys.Builder set = SetReadOnlyKeys.newBuilder().setFileSystem(fileSystem.getId());
+    if (request.hasKeys()) {
+      set.setKeys(request.getKeys());
+    }
+    return raising(CoordinatorChange.newBuilder().setSetReadOnlyKeys(set), tables);
+  }
+
+  /** See {@link FormatVersionGate#raising}. */
+  static CoordinatorChange.Builder raising(
+      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
+    return FormatVersionGate.raising(change, tables, "read-only keys can be set");
+  }
+
+  /** Validates keys for a file system, without contacting the bucket. */
+  static void validate(BucketKeys keys, FileSystem fileSystem) throws ErrorCodeException {
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.BAD_OBJECT_STORE,
@@ -28,20 +45,34 @@ final class ReadOnlyKeyChanges {
     if (parked != null) {
       throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(fileSystem.getName()));
     }
-    SetReadOnlyKeys.Builder set = SetReadOnlyKeys.newBuilder().setFileSystem(fileSystem.getId());
-    if (request.hasKeys()) {
-      BucketKeys keys = request.getKeys();
-      if (keys.getAccessKey().isEmpty() != keys.getSecretKey().isEmpty()) {
-        throw new ErrorCodeException(
-            ErrorCode.BAD_OBJECT_STORE, "read-only keys need both an access key and a secret key");
-      }
-      requireDistinct(keys, fileSystem.getObjectStore());
-      set.setKeys(keys);
+    if (keys.getAccessKey().isEmpty() != keys.getSecretKey().isEmpty()) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE, "read-only keys need both an access key and a secret key");
     }
-    return FormatVersionGate.raising(
-        CoordinatorChange.newBuilder().setSetReadOnlyKeys(set),
-        tables,
-        "read-only keys can be set");
+    requireDistinct(keys, fileSystem.getObjectStore());
+  }
+
+  /** One of the checks of {@link CoordinatorBucketClient}. */
+  interface KeyCheck {
+    void run(FileSystem fileSystem, BucketKeys keys) throws IOException;
+  }
+
+  /**
+   * Tests keys against the bucket. Skips empty keys: they select the credential chain of each
+   * reader's host, which cannot be tested here.
+   */
+  static void verify(KeyCheck check, FileSystem fileSystem, BucketKeys keys)
+      throws ErrorCodeException {
+    if (keys.getAccessKey().isEmpty()) {
+      return;
+    }
+    try {
+      check.run(fileSystem, keys);
+    } catch (IOException e) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE,
+          "the read-only keys cannot read the bucket: " + e.getMessage());
+    }
   }
 
   /** Rejects a configuration in which read-only tokens would receive the write keys. */

@@ -80,14 +80,26 @@ final class BucketClientCache
     }
   }
 
+  private static ObjectStoreConfig withKeys(FileSystem fileSystem, BucketKeys keys) {
+    return fileSystem.getObjectStore().toBuilder()
+        .setAccessKey(keys.getAccessKey())
+        .setSecretKey(keys.getSecretKey())
+        .build();
+  }
+
+  @Override
+  public void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException {
+    try {
+      AddressingStyleDetector.verifiedConfig(withKeys(fileSystem, keys), fileSystem.getUuid());
+    } catch (IllegalArgumentException e) {
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
   @Override
   public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
-    ObjectStoreConfig config =
-        fileSystem.getObjectStore().toBuilder()
-            .setAccessKey(keys.getAccessKey())
-            .setSecretKey(keys.getSecretKey())
-            .build();
+    ObjectStoreConfig config = withKeys(fileSystem, keys);
     try {
       AddressingStyleDetector.probe(S3Location.of(config), marker); // fails fast
       try (ObjectStore store = open(config)) {

@@ -422,6 +422,19 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  void a_read_only_token_closes_only_the_sessions_that_it_opened() throws Exception {
+    RpcClient owner = servers.client(token("ours", true));
+    RpcClient other = servers.client(token("ours", true));
+    CoordinateRequest.Builder close =
+        CoordinateRequest.newBuilder()
+            .setCloseSession(
+                CloseSessionRequest.newBuilder().setSession(session(owner, "ours", true)));
+
+    assertThatThrownBy(() -> servers.ask(other, close)).hasMessageContaining("permission denied");
+    servers.ask(owner, close);
+  }
+
+  @Test
   void a_server_without_tls_hears_no_request_of_who_was_given_a_token() throws Exception {
     AtomicInteger heard = new AtomicInteger();
     RpcHandler eager =

@@ -94,8 +94,16 @@ abstract class CoordinatorFixture {
         }
 
         @Override
-        public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
+        public void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException {
           if (keys.getSecretKey().equals("wrong")) {
+            throw new IOException("access denied");
+          }
+        }
+
+        @Override
+        public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
+          verifyListable(fileSystem, keys);
+          if (keys.getSecretKey().equals("list-only")) {
             throw new IOException("access denied");
           }
         }

@@ -150,6 +150,29 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
   }
 
   @Test
+  void a_file_system_is_created_with_its_read_only_keys_or_not_at_all() throws Exception {
+    CreateFsRequest.Builder request =
+        CreateFsRequest.newBuilder()
+            .setName("b")
+            .setUuid("00000000-0000-4000-8000-000000000002")
+            .setObjectStore(store("own", "writer"));
+    request.getReadOnlyKeysBuilder().setAccessKey("writer").setSecretKey("wrong");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("must differ");
+    request.getReadOnlyKeysBuilder().setAccessKey("reader");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
+    request.getReadOnlyKeysBuilder().setSecretKey("list-only");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
+    assertThatThrownBy(() -> routing("b")).hasMessageContaining("'b'");
+    assertThat(routing("a").getFormatVersion()).isZero();
+
+    request.getReadOnlyKeysBuilder().setSecretKey("reader-secret");
+    create(request);
+
+    assertThat(routing("b").getFileSystem().getReadOnlyKeys()).isEqualTo(request.getReadOnlyKeys());
+    assertThat(routing("b").getFormatVersion()).isEqualTo(6);
+  }
+
+  @Test
   void read_only_keys_and_older_metaservers_exclude_each_other() throws Exception {
     heartbeat(1, ServerFeatures.CURRENT);
     heartbeat(2, ServerFeatures.IMPORTS);
