@@ -467,6 +467,7 @@ class ArchitectureTest {
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.client.meta.lease..",
           "io.curvefs.client.mount..",
+          "io.curvefs.client.state..",
           "io.curvefs.bench.crash..",
           "io.curvefs.cli.bench..");
 
