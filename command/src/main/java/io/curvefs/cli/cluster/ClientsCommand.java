@@ -73,6 +73,9 @@ public final class ClientsCommand extends MetaServerRequestCommand {
       System.out.println("no clients are connected");
     } else {
       System.out.print(table(reply));
+      if (reply.getKeyStatus().getOldTokensUntil() != 0) {
+        System.out.println(ClusterRotateKeyCommand.describe(reply));
+      }
     }
     return 0;
   }
@@ -94,6 +97,7 @@ public final class ClientsCommand extends MetaServerRequestCommand {
             client.getAsker().hasGrant(),
             "token_id",
             AccessToken.idText(client.getAsker().getGrant().getId()))
+        .withIf(client.getAsker().hasGrant(), "old_token", client.getAsker().getGrant().getOldKey())
         .withIf(
             session.hasSince(),
             "since",
@@ -132,7 +136,8 @@ public final class ClientsCommand extends MetaServerRequestCommand {
           session.getMountPoint() + (session.getReadOnly() ? " (ro)" : ""),
           session.getPid(),
           known.getOrDefault("version", "earlier"),
-          known.getOrDefault("token_id", "-"),
+          known.getOrDefault("token_id", "-")
+              + (client.getAsker().getGrant().getOldKey() ? " (old)" : ""),
           DurationFormat.approximate(Duration.ofMillis(client.getSilentMillis())),
           known.getOrDefault("changes_behind", "-"),
           known.containsKey("staged_bytes") ? ByteSize.text(client.getStagedBytes()) : "-",

@@ -22,6 +22,7 @@ import picocli.CommandLine.Option;
     subcommands = {
       TokenCommand.class,
       ClusterEnableAuthCommand.class,
+      ClusterRotateKeyCommand.class,
       ClusterRemoveCommand.class,
       ClusterReplaceCommand.class
     })

@@ -71,7 +71,8 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect();
         RpcClient anonymous = new RpcClient(1, ClientCredentials.anonymous())) {
-      Map<HostPort, KeptKey> open = serversWithoutAuth(anonymous, servers(client));
+      Map<HostPort, KeptKey> open =
+          serversWithoutAuth(anonymous, servers(client, ServerFeatures.TOKENS));
       if (open.isEmpty()) {
         System.out.println("authentication is already enabled");
         return 0;
@@ -103,13 +104,14 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     return client.getSession().getVersion().isEmpty();
   }
 
-  private static List<ServerInfo> servers(AdminClient client) throws IOException {
+  /** Returns the metaservers, all of which must have reported at least this feature level. */
+  static List<ServerInfo> servers(AdminClient client, int features) throws IOException {
     Routing routing = client.route("", AdminClient.DEFAULT_TIMEOUT);
     Set<Integer> unfit = new TreeSet<>();
     routing.getGroupsList().forEach(group -> unfit.addAll(group.getServersList()));
     routing.getServersList().forEach(server -> unfit.add(server.getId()));
     routing.getServersList().stream()
-        .filter(server -> server.getFeatures() >= ServerFeatures.TOKENS)
+        .filter(server -> server.getFeatures() >= features)
         .map(ServerInfo::getId)
         .forEach(unfit::remove);
     if (!unfit.isEmpty()) {

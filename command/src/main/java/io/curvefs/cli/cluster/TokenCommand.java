@@ -6,9 +6,11 @@ import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.ListTokensRequest;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
@@ -44,6 +46,12 @@ final class TokenCommand {
             .callCoordinatorIfSupported(
                 CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
             .getToken());
+  }
+
+  static CoordinateReply list(AdminClient client) throws IOException {
+    return client.callCoordinatorIfSupported(
+        CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance()),
+        UPGRADE);
   }
 
   private static JsonObject toJson(Grant grant) {
@@ -130,22 +138,22 @@ final class TokenCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<IssuedToken> tokens;
+      CoordinateReply reply;
       try (AdminClient client = connect()) {
-        CoordinateRequest.Builder list =
-            CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance());
-        tokens =
-            client.callCoordinatorIfSupported(list, UPGRADE).getTokensList().stream()
-                .sorted(Comparator.comparing(IssuedToken::getCreated))
-                .toList();
+        reply = list(client);
       }
+      KeyStatus key = reply.getKeyStatus();
+      List<IssuedToken> tokens =
+          reply.getTokensList().stream()
+              .sorted(Comparator.comparing(IssuedToken::getCreated))
+              .toList();
       if (json) {
         JsonOutput.print(
             tokens.stream()
                 .map(
                     token ->
                         toJson(token.getGrant())
-                            .with("state", state(token))
+                            .with("state", state(token, key))
                             .with("created", time(token.getCreated()))
                             .with("note", token.getNote()))
                 .toList());
@@ -158,7 +166,7 @@ final class TokenCommand {
             AccessToken.idText(grant.getId()),
             grant.getFileSystem() == 0 ? "(cluster)" : grant.getFileSystemName(),
             grant.getReadOnly() ? "read" : "write",
-            state(token),
+            state(token, key),
             time(token.getCreated()),
             grant.getExpires() == 0 ? "never" : time(grant.getExpires()),
             token.getNote());
@@ -167,13 +175,18 @@ final class TokenCommand {
       return 0;
     }
 
-    private static String state(IssuedToken token) {
+    private static String state(IssuedToken token, KeyStatus key) {
       if (token.getRevoked()) {
         return "revoked";
       }
-      return GrantChecks.hasExpired(token.getGrant(), Instant.now().getEpochSecond())
-          ? "expired"
-          : "valid";
+      if (GrantChecks.hasExpired(token.getGrant(), Instant.now().getEpochSecond())) {
+        return "expired";
+      }
+      int rotations = key.getGeneration() - token.getGrant().getKeyGeneration();
+      if (rotations <= 0) {
+        return "valid";
+      }
+      return rotations == 1 && key.getOldTokensUntil() != 0 ? "old" : "retired";
     }
   }
 

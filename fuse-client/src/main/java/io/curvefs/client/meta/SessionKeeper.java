@@ -366,6 +366,9 @@ final class SessionKeeper implements AutoCloseable {
       if (reply.getClosing()) {
         token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
       }
+      if (reply.getOldToken()) {
+        token.credentials().reload();
+      }
       if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
         refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
       }

@@ -1,9 +1,13 @@
 package io.curvefs.metaserver.auth;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.auth.AcceptedKeys.Standing;
+import io.curvefs.metaserver.auth.AcceptedKeys.VerifiedGrant;
 import io.curvefs.metaserver.membership.HeartbeatAuthState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
@@ -11,6 +15,8 @@ import io.curvefs.proto.Closure;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.SignedGrant;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.ClusterKey;
@@ -28,6 +34,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -50,8 +57,11 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   private volatile Set<Long> revoked;
   private volatile @Nullable Grant ownToken;
 
+  /** Null without a cluster key. */
+  private volatile @Nullable AcceptedKeys accepted;
+
   @GuardedBy("this")
-  private @Nullable TlsContext tls;
+  private @Nullable TlsContext throwawayTls;
 
   public ClusterKeyStore(
       DataDirectory directory, MetaServerConfig config, WallClock clock, SecureRandom random)
@@ -61,6 +71,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     this.clock = clock;
     this.random = random;
     this.stored = directory.key();
+    this.accepted = stored.hasKey() ? new AcceptedKeys(stored) : null;
     this.revoked = Set.copyOf(stored.getRevokedList());
   }
 
@@ -70,7 +81,47 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   /** Returns the key state in the form that another server should store. */
   KeptKey forOthers() {
-    return stored.toBuilder().clearAwaited().build();
+    return stored.toBuilder().clearAwaited().clearStaged().build();
+  }
+
+  /**
+   * Applies a request for the key and returns the resulting state. The caller's key is checked
+   * under the same lock, so that a token of an older key never obtains a newer one.
+   *
+   * @param signer the fingerprint of the key that signed the grant; empty without a grant
+   */
+  synchronized KeptKey handle(KeyRequest request, Grant grant, ByteString signer)
+      throws IOException {
+    Standing standing = signer.isEmpty() ? Standing.CURRENT : standing(signer);
+    if (signer.isEmpty() && (request.hasRotate() || authStage() == Closure.CLOSURE_CLOSED)) {
+      throw RequestAuthorizer.authenticationRequired();
+    }
+    if (standing != Standing.CURRENT && standing != Standing.STAGED) {
+      throw GrantChecks.oldKeyDenied(grant);
+    }
+    if (request.hasPut()) {
+      advance(request.getPut());
+    }
+    if (request.hasRotate()) {
+      KeptKey next = KeyRotationSteps.apply(stored, request.getRotate(), standing);
+      boolean changesKey = !next.getKey().equals(stored.getKey());
+      store(next);
+      if (changesKey) {
+        activate();
+      }
+    }
+    return standing == Standing.STAGED ? stored : forOthers();
+  }
+
+  @Override
+  public synchronized void follow(KeyStatus recorded) throws IOException {
+    ClusterKey key = new ClusterKey(stored.getKey());
+    if (key.material().hasPrevious()
+        && recorded.getOldTokensUntil() == 0
+        && recorded.getFingerprint().equals(key.fingerprint())) {
+      store(stored.toBuilder().setKey(key.withoutPrevious()).build());
+      log.warn("the grace period has ended: only tokens of cluster key {} are accepted", key);
+    }
   }
 
   @Override
@@ -86,20 +137,31 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   }
 
   public RaftPeerAuthenticator peerAuthenticator() {
-    return new RaftPeerAuthenticator(this::authStage, this::tls);
+    return new RaftPeerAuthenticator(
+        this::authStage,
+        () -> tls(AcceptedKeys::inboundRaftTls),
+        () -> tls(AcceptedKeys::currentTls));
+  }
+
+  /** Returns the TLS context of the client port. */
+  TlsContext clientPortTls() {
+    return tls(keys -> keys.clientPortTls(clock.now().getSeconds()));
+  }
+
+  private TlsContext tls(Function<AcceptedKeys, TlsContext> select) {
+    AcceptedKeys keys = accepted;
+    return keys == null ? throwawayTls() : select.apply(keys);
   }
 
   /**
-   * Returns the TLS context. Without a cluster key it uses a throwaway key, which authenticates
-   * nothing but encrypts the transfer of the real one.
+   * Returns a context with a throwaway key, which authenticates nothing but encrypts the transfer
+   * of the real one.
    */
-  synchronized TlsContext tls() {
-    if (tls == null) {
-      tls =
-          TlsContext.of(
-              stored.hasKey() ? new ClusterKey(stored.getKey()) : ClusterKey.generate(random));
+  private synchronized TlsContext throwawayTls() {
+    if (throwawayTls == null) {
+      throwawayTls = TlsContext.of(ClusterKey.generate(random));
     }
-    return tls;
+    return throwawayTls;
   }
 
   /** Generates the key of a new cluster, which the other servers of {@code --peers} then fetch. */
@@ -121,16 +183,18 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   /** Stores the key state, unconditionally replacing the previous one. */
   public synchronized void store(KeptKey next) throws IOException {
-    directory.saveKey(next);
-    if (!next.getKey().equals(stored.getKey())) {
-      tls = null;
+    AcceptedKeys nextKeys = accepted;
+    if (!next.getKey().equals(stored.getKey()) || !next.getStaged().equals(stored.getStaged())) {
+      nextKeys = next.hasKey() ? new AcceptedKeys(next) : null; // validates them
     }
+    directory.saveKey(next);
+    accepted = nextKeys;
     stored = next;
     revoked = Set.copyOf(next.getRevokedList());
   }
 
   /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
-  synchronized void advance(KeptKey step) throws IOException {
+  private void advance(KeptKey step) throws IOException {
     if (!step.hasKey() || step.getClosure() == Closure.UNRECOGNIZED) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
     }
@@ -142,10 +206,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
               + " has a different cluster key: is 'curvefs cluster enable-auth' running elsewhere?");
     }
     if (step.getClosureValue() > stored.getClosureValue()) {
-      // validates the key before it is stored
-      TlsContext next = TlsContext.of(new ClusterKey(step.getKey()));
       store(stored.toBuilder().setKey(step.getKey()).setClosure(step.getClosure()).build());
-      tls = next;
       activate();
     }
   }
@@ -159,8 +220,18 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     if (key != null) {
       credentials.adopt(
           key.issue(Grant.newBuilder().setServer(config.id().value()).build(), List.of()));
-      if (ownToken == null) {
+      Grant own = ownToken;
+      if (own == null || own.getKeyGeneration() != key.generation()) {
         ownToken = saveOwnToken(key);
+      }
+      long until = key.material().getPreviousUntil();
+      if (until > clock.now().getSeconds()) {
+        log.warn(
+            "tokens of the previous cluster key are accepted until {}",
+            Instant.ofEpochSecond(until));
+      } else if (key.awaitsGracePeriod()) {
+        log.warn(
+            "the previous cluster key has all rights until 'curvefs cluster rotate-key' has finished");
       }
     }
     switch (authStage()) {
@@ -213,11 +284,10 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     Grant grant = Grant.newBuilder().setId(AccessToken.randomId(random)).build();
     List<String> servers =
         config.peers().values().stream().map(HostPort::toString).sorted().toList();
+    AccessToken token = key.issue(grant, servers);
     Keyring.append(
-        file,
-        key.issue(grant, servers),
-        "for admins, by metaserver " + config.id() + " at " + config.listen());
-    return grant;
+        file, token, "for admins, by metaserver " + config.id() + " at " + config.listen());
+    return token.grant();
   }
 
   @Override
@@ -226,31 +296,44 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   }
 
   /**
-   * Returns the grant of the first valid token.
+   * Returns the first valid token.
    *
    * @throws ErrorCodeException BAD_TOKEN with the first token's problem if none is valid
    */
-  Grant authenticate(List<SignedGrant> tokens) throws ErrorCodeException {
-    KeptKey now = stored;
-    List<Grant> ours =
-        tokens.stream()
-            .filter(token -> now.hasKey() && new ClusterKey(now.getKey()).hasSigned(token))
-            .map(AccessToken::grant)
-            .toList();
+  VerifiedGrant authenticate(List<SignedGrant> tokens) throws ErrorCodeException {
+    AcceptedKeys keys = accepted;
+    List<VerifiedGrant> ours =
+        keys == null ? List.of() : tokens.stream().flatMap(keys::verify).toList();
     if (ours.isEmpty()) {
       throw refusal("the token was not issued by this cluster");
     }
-    Grant best =
-        ours.stream().filter(grant -> problem(grant) == null).findFirst().orElse(ours.get(0));
-    requireValid(best);
+    VerifiedGrant best =
+        ours.stream().filter(one -> problem(one.grant()) == null).findFirst().orElse(ours.get(0));
+    requireValid(best.grant(), best.signer());
     return best;
   }
 
-  void requireValid(Grant grant) throws ErrorCodeException {
-    String problem = problem(grant);
+  /**
+   * Checks that a token is still valid, and returns the standing of the key that signed it.
+   *
+   * @param signer the fingerprint of that key
+   */
+  @CanIgnoreReturnValue
+  Standing requireValid(Grant grant, ByteString signer) throws ErrorCodeException {
+    Standing standing = standing(signer);
+    String problem =
+        standing == Standing.REJECTED
+            ? " was issued before the cluster key was rotated"
+            : problem(grant);
     if (problem != null) {
       throw refusal(GrantChecks.name(grant) + problem);
     }
+    return standing;
+  }
+
+  private Standing standing(ByteString signer) {
+    AcceptedKeys keys = accepted;
+    return keys == null ? Standing.REJECTED : keys.standing(signer, clock.now().getSeconds());
   }
 
   private @Nullable String problem(Grant grant) {

@@ -1,9 +1,12 @@
 package io.curvefs.metaserver.auth;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.auth.AcceptedKeys.Standing;
+import io.curvefs.metaserver.auth.AcceptedKeys.VerifiedGrant;
 import io.curvefs.metaserver.membership.HeartbeatSender;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.Closure;
@@ -56,7 +59,7 @@ public record RequestAuthorizer(
 
   @Override
   public SSLEngine tls() {
-    return keys.tls().server(false);
+    return keys.clientPortTls().server(false);
   }
 
   @Override
@@ -64,7 +67,7 @@ public record RequestAuthorizer(
     return new ConnectionAuthorizer(from, hasTls);
   }
 
-  private static ErrorCodeException authenticationRequired() {
+  static ErrorCodeException authenticationRequired() {
     return new ErrorCodeException(
         ErrorCode.NO_TOKEN,
         "authentication required: create a token ('curvefs cluster token create'), and"
@@ -110,6 +113,9 @@ public record RequestAuthorizer(
     /** The caller's identity, which has no grant until the connection has authenticated. */
     private Asker caller;
 
+    /** The fingerprint of the key that signed the caller's grant; empty without a grant. */
+    private ByteString signer = ByteString.EMPTY;
+
     /** The last session that this connection was verified to be allowed to use. */
     private volatile int session;
 
@@ -130,7 +136,10 @@ public record RequestAuthorizer(
 
     private void requireAuthenticated() throws ErrorCodeException {
       if (caller.hasGrant()) {
-        keys.requireValid(caller.getGrant());
+        Grant grant = caller.getGrant();
+        if (keys.requireValid(grant, signer) == Standing.IN_GRACE && !grant.getOldKey()) {
+          caller = caller.toBuilder().setGrant(grant.toBuilder().setOldKey(true)).build();
+        }
       } else if (keys.authStage() == Closure.CLOSURE_CLOSED) {
         throw authenticationRequired();
       }
@@ -230,7 +239,9 @@ public record RequestAuthorizer(
 
     private CompletableFuture<EnterReply> authenticate(EnterRequest request)
         throws ErrorCodeException {
-      Grant grant = keys.authenticate(request.getTokensList());
+      VerifiedGrant verified = keys.authenticate(request.getTokensList());
+      Grant grant = verified.grant();
+      signer = verified.signer();
       caller = caller.toBuilder().setGrant(grant).build();
       session = 0;
       if (!keys.awaits(grant.getServer())) {
@@ -249,13 +260,10 @@ public record RequestAuthorizer(
       }
       requireAuthenticated();
       requireAdmin();
+      Grant grant = caller.getGrant();
+      ByteString signedBy = signer;
       return runBlocking(
-          () -> {
-            if (request.hasPut()) {
-              keys.advance(request.getPut());
-            }
-            return KeyReply.newBuilder().setKept(keys.forOthers()).build();
-          });
+          () -> KeyReply.newBuilder().setKept(keys.handle(request, grant, signedBy)).build());
     }
 
     /**

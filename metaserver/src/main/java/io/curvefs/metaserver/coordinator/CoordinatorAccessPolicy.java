@@ -70,6 +70,8 @@ final class CoordinatorAccessPolicy {
           BALANCE_LIMITS,
           CREATE_TOKEN,
           REVOKE_TOKEN,
+          RECORD_KEY,
+          END_GRACE,
           KIND_NOT_SET ->
           false;
     };

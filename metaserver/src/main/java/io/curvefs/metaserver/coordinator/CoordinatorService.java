@@ -51,6 +51,7 @@ public final class CoordinatorService {
   private final ServerDrainer leaving;
   private final BalanceLimitsHandler limits;
   private final TokenService tokens;
+  private final KeyRotationHandler rotation;
 
   /**
    * Creates the service.
@@ -66,6 +67,7 @@ public final class CoordinatorService {
       ServerDrainer leaving,
       Supplier<@Nullable ClusterKey> key) {
     this.tokens = new TokenService(coordinator, key);
+    this.rotation = new KeyRotationHandler(coordinator, tokens);
     this.coordinator = coordinator;
     this.jobs = jobs;
     this.sessions = sessions;
@@ -103,7 +105,9 @@ public final class CoordinatorService {
       case LIST_CLIENTS ->
           coordinator.query(
               tables -> clients(leaderTerm, tables, request.getListClients(), caller));
-      case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken());
+      case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken(), caller);
+      case RECORD_KEY -> rotation.recordKey(leaderTerm, caller);
+      case END_GRACE -> rotation.endGrace(leaderTerm);
       case LIST_TOKENS -> tokens.list();
       case REVOKE_TOKEN -> tokens.revoke(leaderTerm, request.getRevokeToken());
       case CREATE_FS -> jobs.create(leaderTerm, request.getCreateFs());
@@ -150,7 +154,7 @@ public final class CoordinatorService {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
       routing
           .setFileSystem(FileSystemSecrets.visibleTo(caller.getGrant(), fileSystem))
-          .setCacheKey(tokens.cacheKey(fileSystem, caller));
+          .setCacheKey(tokens.cacheKey(tables, fileSystem, caller));
       CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
       if (shared != null) {
         routing.setCacheCluster(shared);
@@ -172,7 +176,7 @@ public final class CoordinatorService {
   private static CoordinateReply clients(
       LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
-    CoordinateReply.Builder reply = lease(tables);
+    CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       for (Session session : tables.sessionsOf(fileSystem.getId())) {
         reply.addClients(
@@ -300,7 +304,10 @@ public final class CoordinatorService {
       status.setWorker(heartbeat.getWorker());
     }
     leaderTerm.leases().recordStatus(new SessionId(heartbeat.getSession()), status.build());
-    return lease(tables).setClosing(tokens.needsToken(caller)).build();
+    return lease(tables)
+        .setClosing(tokens.needsToken(caller))
+        .setOldToken(caller.getGrant().getOldKey())
+        .build();
   }
 
   private CompletableFuture<CoordinateReply> close(LeaderTerm leaderTerm, int session) {
@@ -331,7 +338,10 @@ public final class CoordinatorService {
     ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
     FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
-    CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
+    CompletableFuture<?> listed =
+        CompletableFuture.allOf(
+            tokens.registerServerToken(leaderTerm, tables, heartbeat),
+            rotation.endGraceIfDue(leaderTerm, tables));
     if (tables.servers().contains(heartbeat.getServer())) {
       return listed.thenApply(done -> heartbeatResponse(leaderTerm, tables));
     }
@@ -344,7 +354,7 @@ public final class CoordinatorService {
   private static CoordinateReply heartbeatResponse(
       LeaderTerm leaderTerm, CoordinatorTables tables) {
     List<Session> live = tables.sessions();
-    return CoordinateReply.newBuilder()
+    return KeyRotationHandler.withStatus(CoordinateReply.newBuilder(), tables)
         .setRouting(tables.routing())
         .addAllLiveSessions(live.stream().map(Session::getId).toList())
         .addAllSessionFileSystems(live.stream().map(Session::getFileSystem).toList())

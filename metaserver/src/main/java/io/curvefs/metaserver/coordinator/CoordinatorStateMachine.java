@@ -21,6 +21,7 @@ import io.curvefs.proto.SetBalancing;
 import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.auth.ClusterKey;
 import java.util.Arrays;
 import java.util.Objects;
 
@@ -96,6 +97,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case OPEN_PARTITIONS ->
           ClusterExpansionApplier.open(change.getOpenPartitions(), tables, rows);
       case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
+      case PUT_KEY -> putKey(new ClusterKey(change.getPutKey()), tables, rows);
       case PUT_SOURCE ->
           ImportSourceChanges.put(change.getPutSource(), entry.getTime(), tables, rows);
       case REMOVE_SOURCE -> ImportSourceChanges.remove(change.getRemoveSource(), tables, rows);
@@ -267,7 +269,22 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     rows.put(
         RowKeys.token(id),
         known.toBuilder().setRevoked(known.getRevoked() || put.getToken().getRevoked()));
-    rows.put(RowKeys.clusterKey(), put.getKey().toByteArray());
+    if (tables.clusterKey() == null) {
+      rows.put(RowKeys.clusterKey(), put.getKey().toByteArray());
+    }
+    return done(0);
+  }
+
+  /** Records a newer key, or the end of the grace period. A repeated entry undoes neither. */
+  private static CoordinatorOutcome putKey(
+      ClusterKey key, CoordinatorTables tables, WriteSet rows) {
+    ClusterKey known = tables.clusterKey();
+    if (known == null
+        || key.generation() > known.generation()
+        || (known.material().hasPrevious() && key.material().equals(known.withoutPrevious()))) {
+      rows.put(RowKeys.clusterKey(), key.material().toByteArray());
+      nextEpoch(tables, rows); // Routing.cache_key may have changed
+    }
     return done(0);
   }
 

@@ -11,10 +11,12 @@ import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.ClusterKey;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
@@ -195,6 +197,12 @@ final class CoordinatorTables {
 
   @Nullable IssuedToken token(long id) {
     return view.get(RowKeys.token(id), IssuedToken.parser());
+  }
+
+  /** Returns the recorded cluster key, or null if no token has been listed yet. */
+  @Nullable ClusterKey clusterKey() {
+    KeyMaterial key = view.get(RowKeys.clusterKey(), KeyMaterial.parser());
+    return key == null ? null : new ClusterKey(key);
   }
 
   boolean isLive(int session) {

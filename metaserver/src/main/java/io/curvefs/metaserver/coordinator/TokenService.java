@@ -47,13 +47,24 @@ final class TokenService {
     return key.get() != null && !caller.hasGrant();
   }
 
-  /** See {@code Routing.cache_key}. */
-  ByteString cacheKey(FileSystem fileSystem, Asker caller) {
-    ClusterKey known = key.get();
-    return known == null || !caller.hasGrant() ? ByteString.EMPTY : known.cacheKey(fileSystem);
+  /**
+   * See {@code Routing.cache_key}. Until a grace period ends, all mounts keep the cache key of the
+   * previous cluster key, so that old tokens never obtain the next one.
+   */
+  ByteString cacheKey(CoordinatorTables tables, FileSystem fileSystem, Asker caller) {
+    ClusterKey recorded = tables.clusterKey();
+    ClusterKey known = recorded == null ? key.get() : recorded;
+    if (known == null || !caller.hasGrant()) {
+      return ByteString.EMPTY;
+    }
+    ClusterKey used =
+        known.material().hasPrevious() ? new ClusterKey(known.material().getPrevious()) : known;
+    return caller.getGrant().getKeyGeneration() < used.generation()
+        ? ByteString.EMPTY
+        : used.cacheKey(fileSystem);
   }
 
-  private ClusterKey requireKey() throws ErrorCodeException {
+  ClusterKey requireKey() throws ErrorCodeException {
     ClusterKey known = key.get();
     if (known == null) {
       throw new ErrorCodeException(
@@ -64,9 +75,12 @@ final class TokenService {
     return known;
   }
 
-  CompletableFuture<CoordinateReply> create(LeaderTerm reign, IssuedToken wanted)
+  CompletableFuture<CoordinateReply> create(LeaderTerm reign, IssuedToken wanted, Asker caller)
       throws ErrorCodeException {
     ClusterKey signer = requireKey();
+    if (caller.getGrant().getKeyGeneration() != signer.generation()) {
+      throw KeyRotationHandler.unfinishedError();
+    }
     if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
       throw new ErrorCodeException(
           ErrorCode.EINVAL,
@@ -78,6 +92,8 @@ final class TokenService {
           Grant grant =
               wanted.getGrant().toBuilder()
                   .clearServer()
+                  .clearOldKey()
+                  .setKeyGeneration(signer.generation())
                   .setFileSystem(name.isEmpty() ? 0 : tables.requireFileSystem(name).getId())
                   .build();
           List<String> servers =
@@ -108,10 +124,19 @@ final class TokenService {
         reign, signer, IssuedToken.newBuilder().setGrant(heartbeat.getOwnToken()).setNote(note));
   }
 
+  /** Lists a token that was signed elsewhere, unless it is already listed. */
+  CompletableFuture<?> register(LeaderTerm reign, Grant grant, String note)
+      throws ErrorCodeException {
+    return put(reign, requireKey(), IssuedToken.newBuilder().setGrant(grant).setNote(note));
+  }
+
   CompletableFuture<CoordinateReply> list() throws ErrorCodeException {
     requireKey();
     return coordinator.query(
-        tables -> CoordinateReply.newBuilder().addAllTokens(tables.tokens()).build());
+        tables ->
+            KeyRotationHandler.withStatus(CoordinateReply.newBuilder(), tables)
+                .addAllTokens(tables.tokens())
+                .build());
   }
 
   /**

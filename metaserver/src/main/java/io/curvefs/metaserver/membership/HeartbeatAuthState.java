@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.proto.Grant;
+import io.curvefs.proto.KeyStatus;
 import io.curvefs.runtime.auth.ClusterKey;
 import java.io.IOException;
 import java.util.List;
@@ -14,6 +15,9 @@ public interface HeartbeatAuthState {
 
   /** The token that this server keeps for its host. */
   Optional<Grant> ownToken();
+
+  /** Deletes the previous key if the coordinator reports that its grace period has ended. */
+  void follow(KeyStatus recorded) throws IOException;
 
   /** Revokes these tokens on this server, also while the coordinator is unavailable. */
   void revoke(List<Long> ids) throws IOException;

@@ -191,6 +191,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
         directory.markUsed();
       }
       keys.revoke(reply.getRevokedTokensList());
+      keys.follow(reply.getKeyStatus());
       if (reply.getRouting().getOneHost()) {
         raft.preventDowngrade();
       }

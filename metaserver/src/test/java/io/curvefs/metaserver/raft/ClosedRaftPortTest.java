@@ -39,17 +39,17 @@ class ClosedRaftPortTest {
   private final AtomicReference<Closure> closure = new AtomicReference<>(Closure.CLOSURE_CLOSED);
   private final SharedRocksDbMemory resources = new SharedRocksDbMemory(8 << 20, 8 << 20);
   private final List<RpcClient> clients = new ArrayList<>();
+  private final AtomicReference<TlsContext> serverTls = new AtomicReference<>(TlsContext.of(KEY));
   private RaftHost host;
 
   @BeforeEach
   void start() throws IOException {
-    TlsContext tls = TlsContext.of(KEY);
     host =
         new RaftHost(
             address,
             address,
             new RaftAddresses(),
-            new RaftPeerAuthenticator(closure::get, () -> tls),
+            new RaftPeerAuthenticator(closure::get, serverTls::get),
             "test",
             directory,
             resources,
@@ -153,5 +153,21 @@ class ClosedRaftPortTest {
 
     assertThat(isAnswered(plain, ping())).isFalse();
     assertThat(isAnswered(secure, ping())).isTrue();
+  }
+
+  @Test
+  void a_replaced_key_is_rejected_on_open_connections_too() throws Exception {
+    ClusterKey next = KEY.successor(new SecureRandom());
+    RpcClient old = client(Closure.CLOSURE_CLOSED, TlsContext.of(KEY));
+    RpcClient switched = client(Closure.CLOSURE_CLOSED, TlsContext.of(next));
+    serverTls.set(TlsContext.of(KEY, next));
+    assertThat(isAnswered(old, ping())).isTrue();
+    assertThat(isAnswered(switched, ping())).isTrue();
+
+    serverTls.set(TlsContext.of(next));
+
+    assertThat(isAnswered(old, ping())).as("open connection").isFalse();
+    assertThat(isAnswered(old, ping())).as("new connection").isFalse();
+    assertThat(isAnswered(switched, ping())).isTrue();
   }
 }

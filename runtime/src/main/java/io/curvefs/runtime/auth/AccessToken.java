@@ -59,6 +59,11 @@ public record AccessToken(TokenContent content) {
     return content.getCluster();
   }
 
+  /** Whether this token's key has replaced the key with the given fingerprint. */
+  public boolean replaces(ByteString fingerprint) {
+    return content.getReplacedList().contains(fingerprint);
+  }
+
   /** Returns the grant that the token claims, without verifying its signature. */
   public Grant grant() {
     return grant(content.getSigned());

@@ -51,6 +51,30 @@ public record ClusterKey(KeyMaterial material) {
     }
   }
 
+  /** Generates the key that replaces this one. */
+  public ClusterKey successor(SecureRandom random) {
+    return new ClusterKey(
+        generate(random).material.toBuilder()
+            .addAllReplaced(material.getReplacedList())
+            .addReplaced(fingerprint())
+            .build());
+  }
+
+  /** Returns how many rotations preceded this key. */
+  public int generation() {
+    return material.getReplacedCount();
+  }
+
+  /** Returns this key without the previous one, as it is after the grace period. */
+  public KeyMaterial withoutPrevious() {
+    return material.toBuilder().clearPrevious().clearPreviousUntil().build();
+  }
+
+  /** Whether a rotation to this key is unfinished, so that the previous key has all rights. */
+  public boolean awaitsGracePeriod() {
+    return material.hasPrevious() && material.getPreviousUntil() == 0;
+  }
+
   /** Returns the certificate fingerprint, by which tokens identify the cluster. */
   public ByteString fingerprint() {
     return fingerprint(material.getCertificate().toByteArray());
@@ -66,12 +90,14 @@ public record ClusterKey(KeyMaterial material) {
    * @param servers the cluster's addresses, each {@code HOST:PORT}
    */
   public AccessToken issue(Grant grant, List<String> servers) {
-    ByteString encoded = grant.toByteString();
+    ByteString encoded =
+        grant.toBuilder().setKeyGeneration(generation()).clearOldKey().build().toByteString();
     return new AccessToken(
         TokenContent.newBuilder()
             .setCluster(fingerprint())
             .setSigned(SignedGrant.newBuilder().setGrant(encoded).setProof(proof(encoded)))
             .addAllServers(servers)
+            .addAllReplaced(material.getReplacedList())
             .build());
   }
 

@@ -12,7 +12,7 @@ public final class GrantChecks {
   private GrantChecks() {}
 
   public static boolean isAdmin(Grant grant) {
-    return grant.getFileSystem() == 0 && !grant.getReadOnly();
+    return grant.getFileSystem() == 0 && !grant.getReadOnly() && !grant.getOldKey();
   }
 
   public static boolean covers(Grant grant, int fileSystem) {
@@ -38,8 +38,21 @@ public final class GrantChecks {
     return "token " + AccessToken.idText(grant.getId());
   }
 
+  /** Returns the error for an admin request with a token of the previous cluster key. */
+  public static ErrorCodeException oldKeyDenied(Grant grant) {
+    return new ErrorCodeException(
+        ErrorCode.NOT_GRANTED,
+        ("permission denied: %s was issued before the cluster key was rotated, and is not an admin"
+                + " token any more; use the one that 'curvefs cluster rotate-key' saved, or the"
+                + " new one on a metaserver host")
+            .formatted(name(grant)));
+  }
+
   /** Returns the error for a request that the grant does not permit. */
   public static ErrorCodeException permissionDenied(Grant grant) {
+    if (grant.getOldKey() && grant.getFileSystem() == 0 && !grant.getReadOnly()) {
+      return oldKeyDenied(grant);
+    }
     String what =
         grant.getFileSystem() == 0
             ? "everything"

@@ -11,11 +11,13 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.function.Predicate;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.X509ExtendedKeyManager;
@@ -24,13 +26,22 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * TLS 1.3 between CurveFS processes. A peer is identified by its certificate's fingerprint;
- * certificate authorities, names and dates are ignored. Thread-safe.
+ * certificate authorities, names and dates are ignored. While a server has two keys, the client
+ * names the ones that it wants as application protocols (ALPN). Thread-safe.
  */
 public final class TlsContext {
   private static final String VERSION = "TLSv1.3";
-  private final SSLContext context;
+  private static final String PROTOCOL_PREFIX = "curvefs-key-";
 
-  private TlsContext(KeyManager[] own, Predicate<ByteString> peers) {
+  private final SSLContext context;
+  private final Predicate<ByteString> peers;
+
+  /** The fingerprint of the newest key; null without a key. */
+  private final @Nullable ByteString newest;
+
+  private TlsContext(KeyManager[] own, @Nullable ByteString newest, Predicate<ByteString> peers) {
+    this.newest = newest;
+    this.peers = peers;
     try {
       context = SSLContext.getInstance(VERSION);
       context.init(own, new TrustManager[] {new PinnedCertificateTrust(peers)}, null);
@@ -43,8 +54,18 @@ public final class TlsContext {
    * Creates a metaserver's context, which presents the cluster's certificate and accepts no other.
    */
   public static TlsContext of(ClusterKey key) {
+    return of(key, key);
+  }
+
+  /**
+   * Creates the server-side context of a metaserver that has two keys. It accepts both
+   * certificates, and presents the older one unless the client asks for the newer one.
+   */
+  public static TlsContext of(ClusterKey older, ClusterKey newer) {
     return new TlsContext(
-        new KeyManager[] {new SingleKeySource(key.material())}, key.fingerprint()::equals);
+        new KeyManager[] {new KeySource(older, newer)},
+        newer.fingerprint(),
+        List.of(older.fingerprint(), newer.fingerprint())::contains);
   }
 
   /**
@@ -52,11 +73,35 @@ public final class TlsContext {
    * #peer} before it sends anything.
    */
   public static TlsContext withoutKey() {
-    return new TlsContext(new KeyManager[0], any -> true);
+    return new TlsContext(new KeyManager[0], null, any -> true);
   }
 
+  /** Whether a peer with this certificate fingerprint is accepted. */
+  public boolean accepts(ByteString fingerprint) {
+    return peers.test(fingerprint);
+  }
+
+  /** Creates a client-side engine that asks for this context's key. */
   public SSLEngine client() {
-    return engine(true);
+    return client(newest == null ? List.of() : List.of(newest));
+  }
+
+  /**
+   * Creates a client-side engine.
+   *
+   * @param wanted the fingerprints of the keys to ask for
+   */
+  public SSLEngine client(List<ByteString> wanted) {
+    SSLEngine engine = engine(true);
+    SSLParameters parameters = engine.getSSLParameters();
+    parameters.setApplicationProtocols(
+        wanted.stream().map(TlsContext::protocol).toArray(String[]::new));
+    engine.setSSLParameters(parameters);
+    return engine;
+  }
+
+  private static String protocol(ByteString fingerprint) {
+    return PROTOCOL_PREFIX + HexFormat.of().formatHex(fingerprint.toByteArray());
   }
 
   /**
@@ -67,6 +112,9 @@ public final class TlsContext {
   public SSLEngine server(boolean isMutual) {
     SSLEngine engine = engine(false);
     engine.setNeedClientAuth(isMutual);
+    String own = newest == null ? "" : protocol(newest);
+    engine.setHandshakeApplicationProtocolSelector(
+        (unused, wanted) -> wanted.contains(own) ? own : "");
     return engine;
   }
 
@@ -104,65 +152,81 @@ public final class TlsContext {
     }
   }
 
-  private static final class SingleKeySource extends X509ExtendedKeyManager {
-    private static final String TYPE = "EdDSA";
-    private final PrivateKey key;
-    private final X509Certificate certificate;
-
-    SingleKeySource(KeyMaterial material) {
+  private record Identity(PrivateKey key, X509Certificate certificate) {
+    static Identity of(KeyMaterial material) {
       try {
-        key =
+        return new Identity(
             KeyFactory.getInstance("Ed25519")
-                .generatePrivate(new PKCS8EncodedKeySpec(material.getPrivateKey().toByteArray()));
-        certificate =
+                .generatePrivate(new PKCS8EncodedKeySpec(material.getPrivateKey().toByteArray())),
             (X509Certificate)
                 CertificateFactory.getInstance("X.509")
-                    .generateCertificate(material.getCertificate().newInput());
+                    .generateCertificate(material.getCertificate().newInput()));
       } catch (GeneralSecurityException e) {
         throw new IllegalArgumentException("not the key of a cluster", e);
       }
+    }
+  }
+
+  private static final class KeySource extends X509ExtendedKeyManager {
+    private static final String TYPE = "EdDSA";
+    private static final String OLDER = "older";
+    private static final String NEWER = "newer";
+    private final Identity older;
+    private final Identity newer;
+
+    KeySource(ClusterKey older, ClusterKey newer) {
+      this.older = Identity.of(older.material());
+      this.newer = Identity.of(newer.material());
+    }
+
+    private Identity identity(String alias) {
+      return alias.equals(OLDER) ? older : newer;
     }
 
     @Override
     public @Nullable String chooseEngineClientAlias(
         String[] types, Principal[] issuers, SSLEngine engine) {
-      return List.of(types).contains(TYPE) ? TYPE : null;
+      return List.of(types).contains(TYPE) ? NEWER : null;
     }
 
     @Override
     public @Nullable String chooseEngineServerAlias(
         String type, Principal[] issuers, SSLEngine engine) {
-      return type.equals(TYPE) ? TYPE : null;
+      if (!type.equals(TYPE)) {
+        return null;
+      }
+      String agreed = engine.getHandshakeApplicationProtocol();
+      return agreed == null || agreed.isEmpty() ? OLDER : NEWER;
     }
 
     @Override
     public X509Certificate[] getCertificateChain(String alias) {
-      return new X509Certificate[] {certificate};
+      return new X509Certificate[] {identity(alias).certificate()};
     }
 
     @Override
     public PrivateKey getPrivateKey(String alias) {
-      return key;
+      return identity(alias).key();
     }
 
     @Override
     public String[] getClientAliases(String type, Principal[] issuers) {
-      return new String[] {TYPE};
+      return new String[] {NEWER};
     }
 
     @Override
     public String[] getServerAliases(String type, Principal[] issuers) {
-      return new String[] {TYPE};
+      return new String[] {OLDER, NEWER};
     }
 
     @Override
     public String chooseClientAlias(String[] types, Principal[] issuers, Socket socket) {
-      return TYPE;
+      return NEWER;
     }
 
     @Override
     public String chooseServerAlias(String type, Principal[] issuers, Socket socket) {
-      return TYPE;
+      return OLDER;
     }
   }
 }

@@ -12,12 +12,16 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Holds a client's tokens and selects the ones to present to a server. Once the client has
- * authenticated with a cluster, it connects only to that cluster and only over TLS. Thread-safe.
+ * authenticated with a cluster, it connects only to that cluster and only over TLS. It moves on to
+ * a rotated key of that cluster when it finds a token for that key, and never back. Thread-safe.
  */
 public final class ClientCredentials {
+  private static final Logger log = LoggerFactory.getLogger(ClientCredentials.class);
   private static final int PRESENTED_TOKENS_MAX = 16;
   private static final int REPORTED_LINES_MAX = 3;
 
@@ -33,6 +37,7 @@ public final class ClientCredentials {
   /** A token obtained from the cluster itself. */
   private volatile @Nullable AccessToken adoptedToken;
 
+  /** The fingerprint of the only key that servers may present; null until the client is bound. */
   private volatile @Nullable ByteString cluster;
 
   /** How a connection is established. */
@@ -77,7 +82,7 @@ public final class ClientCredentials {
   }
 
   /** Presents this token first from now on, and stops using plaintext connections. */
-  public void adopt(AccessToken token) {
+  public synchronized void adopt(AccessToken token) {
     adoptedToken = token;
     cluster = token.cluster();
   }
@@ -100,10 +105,75 @@ public final class ClientCredentials {
     try {
       loadedTokens = source == null ? List.of() : source.read();
       skippedLines = source == null ? List.of() : source.skippedLines();
+      followRotation();
       isLoaded = true;
     } catch (IOException e) {
       throw new ErrorCodeException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
     }
+  }
+
+  /**
+   * Rereads the tokens to find one for a rotated key. Keeps the current ones if that fails. Blocks.
+   */
+  public void reload() {
+    try {
+      loadedTokens = source == null ? List.of() : source.read();
+      followRotation();
+    } catch (IOException e) {
+      log.debug("cannot reread the tokens: {}", e.getMessage()); // the file may be half written
+    }
+  }
+
+  private synchronized void followRotation() {
+    ByteString bound = cluster;
+    if (bound != null) {
+      successors().stream()
+          .filter(token -> token.replaces(bound))
+          .max(Comparator.comparing(token -> token.grant().getKeyGeneration()))
+          .ifPresent(
+              token -> {
+                cluster = token.cluster();
+                log.info("found a token for the rotated cluster key, and switching to that key");
+              });
+    }
+  }
+
+  /**
+   * Returns the tokens of rotated keys that can stand in for this client's older tokens. On a host
+   * with several mounts, a new token for one file system must not cut off the others.
+   */
+  private List<AccessToken> successors() {
+    List<AccessToken> all = tokens();
+    return all.stream()
+        .filter(token -> token.content().getReplacedCount() > 0)
+        .filter(
+            token ->
+                all.stream()
+                    .filter(older -> token.replaces(older.cluster()))
+                    .allMatch(older -> access(older.grant()) <= access(token.grant())))
+        .toList();
+  }
+
+  /** Ranks what a grant lets this client do: nothing, read, or write. */
+  private int access(Grant grant) {
+    if (!covers(grant)) {
+      return 0;
+    }
+    return grant.getReadOnly() ? 1 : 2;
+  }
+
+  /** Returns the fingerprints of the keys to ask for, in case a server has two. */
+  List<ByteString> wantedKeys() {
+    ByteString bound = cluster;
+    return bound != null
+        ? List.of(bound)
+        : successors().stream().map(AccessToken::cluster).distinct().toList();
+  }
+
+  /** Whether a connection to a server with this key may carry new requests. */
+  boolean accepts(ByteString fingerprint) {
+    ByteString bound = cluster;
+    return bound == null || bound.equals(fingerprint);
   }
 
   boolean isLoaded() {
@@ -154,13 +224,22 @@ public final class ClientCredentials {
     if (source == null) {
       return null;
     }
-    // retryable: the right cluster may come back
-    if (cluster != null && !fingerprint.equals(cluster)) {
+    if (successors().stream().anyMatch(token -> token.replaces(fingerprint))) {
+      // retryable: another server may have the new key
+      throw new ErrorCodeException(
+          ErrorCode.UNREACHABLE,
+          ("the server at %s presents a cluster key that was replaced: if the cluster was restored"
+                  + " from a backup older than the rotation, remove the newer tokens from %s")
+              .formatted(server, tokenLocation()));
+    }
+    // retryable: the right cluster may come back, or a token for its new key may be added
+    if (!accepts(fingerprint)) {
+      invalidateTokens();
       throw new ErrorCodeException(
           ErrorCode.UNREACHABLE,
           ("a different cluster now responds at %s: is the disk of that metaserver's"
-                  + " --data-dir mounted?")
-              .formatted(server));
+                  + " --data-dir mounted? If the cluster key was rotated, put a new token into %s")
+              .formatted(server, tokenLocation()));
     }
     EnterRequest.Builder request = EnterRequest.newBuilder();
     tokens().stream()
@@ -192,8 +271,10 @@ public final class ClientCredentials {
   }
 
   /** Records that a server has accepted the presented tokens. */
-  void onAuthenticated(ByteString fingerprint) {
-    cluster = fingerprint;
+  synchronized void onAuthenticated(ByteString fingerprint) {
+    if (cluster == null) {
+      cluster = fingerprint;
+    }
   }
 
   ErrorCodeException handshakeFailedError(HostPort server) {
@@ -215,7 +296,7 @@ public final class ClientCredentials {
         ("the token in %s belongs to a different cluster than the metaserver at %s:"
                 + " create one for that cluster with 'curvefs cluster token create', or use none"
                 + " if its authentication is disabled. If the token worked before: is the disk of"
-                + " that metaserver's --data-dir mounted?")
+                + " that metaserver's --data-dir mounted, or was the cluster key rotated?")
             .formatted(tokenLocation(), server));
   }
 

@@ -151,6 +151,7 @@ final class RpcConnection {
     return channel.isActive()
         && replies != null
         && !replies.isAuthRejected
+        && !replies.hasReplacedKey()
         && (!credentials.isBoundToCluster() || channel.pipeline().get(SslHandler.class) != null);
   }
 
@@ -234,7 +235,8 @@ final class RpcConnection {
   private CompletableFuture<Channel> authenticate(Channel channel) {
     isAtFirstHandshake = !hasTriedTls;
     hasTriedTls = true;
-    SslHandler tls = OptionalTlsHandler.handler(ClientTlsHolder.ONE.client());
+    SslHandler tls =
+        OptionalTlsHandler.handler(ClientTlsHolder.ONE.client(credentials.wantedKeys()));
     CompletableFuture<SSLEngine> handshake = new CompletableFuture<>();
     channel.pipeline().addFirst(tls);
     tls.handshakeFuture()
@@ -272,6 +274,10 @@ final class RpcConnection {
           .thenApply(
               reply -> {
                 credentials.onAuthenticated(cluster);
+                ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
+                if (replies != null) {
+                  replies.serverKey = cluster;
+                }
                 return channel;
               });
     } catch (IOException | CertificateException e) {
@@ -361,6 +367,14 @@ final class RpcConnection {
 
     /** When the last reply arrived. */
     private long lastReplyNanos = System.nanoTime();
+
+    /** The fingerprint of the server's key; null unless this connection has authenticated. */
+    volatile @Nullable ByteString serverKey;
+
+    boolean hasReplacedKey() {
+      ByteString key = serverKey;
+      return key != null && !credentials.accepts(key);
+    }
 
     @Override
     public void channelActive(ChannelHandlerContext context) {
