@@ -129,12 +129,14 @@ class LinuxEdgeCasesTest {
                 """
         seen = set()
         for _ in range(100_000):
-            seen |= {open('a/one').read(), open('b/two').read()}
-            if os.path.exists('over'):
+            over = os.path.exists('over')  # first: an exchange can fall between the two opens
+            last = [open('a/one').read(), open('b/two').read()]
+            seen.update(last)
+            if over:
                 break
-        print(sorted(seen))
+        print(sorted(seen), last)
         """))
-        .isEqualTo("['one\\n', 'two\\n']\n");
+        .isEqualTo("['one\\n', 'two\\n'] ['one\\n', 'two\\n']\n");
     assertThat(exchanges.join()).isEqualTo("{'done'}\n");
     assertThat(bash(here, "cat a/one b/two")).isEqualTo("one\ntwo\n");
   }
