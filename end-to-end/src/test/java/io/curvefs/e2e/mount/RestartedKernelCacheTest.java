@@ -8,15 +8,20 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The kernel's caches and open files when a worker is replaced. */
 @Timeout(300)
@@ -53,6 +58,45 @@ class RestartedKernelCacheTest {
         "the new time", SOON, () -> Files.getLastModifiedTime(reader.path("label")).equals(time));
     assertThat(reader.path("label")).hasContent("new");
     reader.unmount();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void a_read_that_waits_for_the_next_worker_returns_no_zeros_for_lost_appends(boolean readsFirst)
+      throws IOException {
+    Mount mount = SharedCluster.get().mount(writer.fileSystem());
+    Path log = mount.path("appended-" + readsFirst);
+    Files.writeString(log, "flushed");
+    try (Python appender = new Python("import os\n");
+        Python reader = new Python("import os\n")) {
+      appender.run("log = os.open('%s', os.O_WRONLY | os.O_APPEND)".formatted(log));
+      reader.run("log = os.open('%s', os.O_RDONLY)".formatted(log));
+      reader.run("os.posix_fadvise(log, 0, 0, os.POSIX_FADV_DONTNEED)");
+      String worker = Long.toString(mount.pid());
+      // The fstat lets the kernel serve the read without asking for the length first.
+      assertThat(appender.ask("os.write(log, b' lost'), os.fstat(log).st_size"))
+          .isEqualTo("(5, 12)");
+      Shell.run("kill", "-STOP", worker).ok();
+
+      Runnable read = () -> beginAndAwaitBlocked(reader, "os.pread(log, 12, 0)");
+      Runnable write = () -> beginAndAwaitBlocked(appender, "os.write(log, b' late')");
+      (readsFirst ? List.of(read, write) : List.of(write, read)).forEach(Runnable::run);
+      Shell.run("kill", "-KILL", worker).ok();
+
+      // On a slow host, the background flush may have saved the append.
+      assertThat(appender.answer() + " " + reader.answer())
+          .matches("EIO b'flushed'|(EIO|5) b'flushed lost'");
+    }
+    mount.unmount();
+  }
+
+  private static void beginAndAwaitBlocked(Python program, String call) {
+    program.begin(call);
+    Path waitChannel = Path.of("/proc/" + program.pid() + "/wchan");
+    Await.until(
+        "a blocked call",
+        SOON,
+        () -> Files.readString(waitChannel).matches(".*(request|fuse|folio|page).*"));
   }
 
   @OnBuckets("passthrough reads from the disk cache")

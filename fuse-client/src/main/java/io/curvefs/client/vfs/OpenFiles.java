@@ -65,6 +65,9 @@ final class OpenFiles {
     /** Null until the file is opened for writing. Guarded by the {@link OpenFiles}. */
     @Nullable DirtyFileRecord dirty;
 
+    /** Null unless the file has lost dirty data. */
+    volatile @Nullable StaleLengthGuard staleLength;
+
     SharedFileState(FileIo data) {
       this.data = data;
     }
@@ -94,6 +97,7 @@ final class OpenFiles {
 
     private final SharedFileState file;
     private final int generation;
+    private final long openedAt = System.nanoTime();
 
     /** Null for an internal handle. */
     private final @Nullable FileHandleRecord saved;
@@ -167,6 +171,19 @@ final class OpenFiles {
       if (inheritsLoss || data.failures() > failuresAtOpen) {
         throw FileIo.dataDropped(data.inode());
       }
+    }
+
+    void onWriteFailed() {
+      StaleLengthGuard guard = file.staleLength;
+      if (guard != null) {
+        guard.onWriteFailed(System.nanoTime());
+      }
+    }
+
+    /** See {@link StaleLengthGuard#mustRetry}. */
+    boolean mustRetryShortRead(long startedAt) {
+      StaleLengthGuard guard = file.staleLength;
+      return guard != null && guard.mustRetry(openedAt, startedAt, System.nanoTime());
     }
 
     /** Blocks until all written data is durable. */
@@ -267,6 +284,7 @@ final class OpenFiles {
 
   /** Makes the error of a file's open handles survive this worker. */
   private void saveLoss(SharedFileState file) {
+    file.staleLength = new StaleLengthGuard(System.nanoTime());
     for (FileHandle handle : handles.values()) {
       if (handle.file == file && handle.saved != null) {
         handle.saved.markLostData();
@@ -274,8 +292,16 @@ final class OpenFiles {
     }
   }
 
-  Set<InodeId> writtenBeforeRestart() {
-    return writtenBeforeRestart;
+  /** See {@link Vfs#resume}. */
+  void resume(StalePageListener pages) {
+    if (state.origin() == MountState.Origin.CRASH) {
+      for (FileHandle handle : handles.values()) {
+        if (handle.inheritsLoss) {
+          handle.file.staleLength = new StaleLengthGuard(System.nanoTime());
+        }
+      }
+    }
+    writtenBeforeRestart.forEach(pages::onStale);
   }
 
   /** Whether a crash would now lose data of a file that a program has open. */

@@ -29,6 +29,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +41,8 @@ public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
 
   private static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
+
+  private static final Duration READ_RETRY_PAUSE = Duration.ofMillis(20);
 
   /** For shorter reads, a copy is cheaper than a second cache lookup. */
   private static final int BORROWED_BYTES_MIN = 128 << 10;
@@ -130,11 +133,11 @@ public final class Vfs {
 
   /**
    * Invalidates the kernel's pages of the files that were being written when the previous worker
-   * ended: their data may be lost, or an invalidation may have been pending. Call it once requests
-   * are served again.
+   * ended: their data may be lost, or an invalidation may have been pending. Call it just before
+   * requests are served again.
    */
-  public void resumed(StalePageListener pages) {
-    files.writtenBeforeRestart().forEach(pages::onStale);
+  public void resume(StalePageListener pages) {
+    files.resume(pages);
   }
 
   /** Returns the state that survives this process. */
@@ -428,6 +431,21 @@ public final class Vfs {
   }
 
   /**
+   * Like {@link #read}, for the kernel's page cache.
+   *
+   * @throws ErrorCodeException EINTR if the kernel might return zeros in place of lost appends; see
+   *     {@link StaleLengthGuard}
+   */
+  public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
+    long startedAt = System.nanoTime();
+    read(handle, offset, dst);
+    if (dst.hasRemaining() && files.get(handle).mustRetryShortRead(startedAt)) {
+      LockSupport.parkNanos(READ_RETRY_PAUSE.toNanos());
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  /**
    * Like {@link #read}, but without a copy, for a handle that is reading a large file.
    *
    * @return null unless the whole range is cached in memory; the caller then reads it
@@ -513,13 +531,18 @@ public final class Vfs {
    */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
-    open.throwIfDataDropped();
-    if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new ErrorCodeException(ErrorCode.EFBIG);
+    try {
+      open.throwIfDataDropped();
+      if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
+        throw new ErrorCodeException(ErrorCode.EFBIG);
+      }
+      namespace.locks().requireLocksHeld(open.data.inode());
+      quotas.chargeGrowth(open.data, offset + src.remaining());
+      open.write(offset, src);
+    } catch (IOException e) {
+      open.onWriteFailed();
+      throw e;
     }
-    namespace.locks().requireLocksHeld(open.data.inode());
-    quotas.chargeGrowth(open.data, offset + src.remaining());
-    open.write(offset, src);
   }
 
   /**

@@ -211,7 +211,7 @@ class RestartedFilesTest {
       vfs.flushOnClose(reader);
       assertThat(refusal(() -> vfs.flush(reader))).isEqualTo(ErrorCode.EIO);
       List<InodeId> invalidated = new ArrayList<>();
-      vfs.resumed(invalidated::add);
+      vfs.resume(invalidated::add);
       assertThat(invalidated).containsExactly(file);
       upgrade();
     }

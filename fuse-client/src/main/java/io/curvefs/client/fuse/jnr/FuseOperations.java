@@ -429,8 +429,10 @@ final class FuseOperations {
     data.limit((int) Math.min(size, data.capacity()));
     if (noOpen) {
       vfs.readUnopened(requests.inode(inode), offset, data);
-    } else {
+    } else if (isDirect(fileInfo)) {
       vfs.read(FuseReplies.handle(fileInfo), offset, data);
+    } else {
+      vfs.readPages(FuseReplies.handle(fileInfo), offset, data);
     }
     metrics.read(data.position());
     replies.data(request);

@@ -177,9 +177,9 @@ public final class JnrFuseMount {
 
   /** Starts serving requests. */
   public void start() {
+    vfs.resume(pages);
     threads.start();
     if (connection.isInherited()) {
-      vfs.resumed(pages);
       AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
     }
   }
