@@ -7,6 +7,7 @@ import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The retry policy for one file's dirty data: which failures are retried, and the exponential
@@ -42,16 +43,37 @@ public final class DirtyDataRetryPolicy {
 
   /** Returns what callers get while a failure keeps data dirty: ENOSPC, EDQUOT or EIO. */
   public static ErrorCode errorCodeOf(Throwable failure) {
+    ObjectStoreException store = storeFailure(failure);
+    if (store == null) {
+      return ErrorCode.EIO;
+    }
+    return switch (store.kind()) {
+      case FULL -> ErrorCode.ENOSPC;
+      case OVER_QUOTA -> ErrorCode.EDQUOT;
+      default -> ErrorCode.EIO;
+    };
+  }
+
+  /**
+   * Whether the object store rejected a request. Unlike an outage, this was not retried, so it
+   * describes the store only as it was when the request was sent.
+   */
+  public static boolean isRejection(Throwable failure) {
+    ObjectStoreException store = storeFailure(failure);
+    return store != null
+        && switch (store.kind()) {
+          case FULL, OVER_QUOTA, ACCESS_DENIED, REJECTED -> true;
+          default -> false;
+        };
+  }
+
+  private static @Nullable ObjectStoreException storeFailure(Throwable failure) {
     for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
       if (cause instanceof ObjectStoreException store) {
-        return switch (store.kind()) {
-          case FULL -> ErrorCode.ENOSPC;
-          case OVER_QUOTA -> ErrorCode.EDQUOT;
-          default -> ErrorCode.EIO;
-        };
+        return store;
       }
     }
-    return ErrorCode.EIO;
+    return null;
   }
 
   /** Starts the next, longer pause. Failures during a pause count as one. */

@@ -138,6 +138,32 @@ class DirtyDataTest extends WritebackFixture {
     assertClosesWith(content);
   }
 
+  @ParameterizedTest
+  @EnumSource(names = {"FULL", "ACCESS_DENIED"})
+  void fsync_retries_an_upload_that_was_sent_before_it_and_is_rejected(
+      ObjectStoreException.Kind kind) throws Exception {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(10, 4 * MIB);
+    objects.hold(Operation.PUT);
+    objects.failNth(Operation.PUT, 1, kind);
+    write(content, 0, content.length);
+    awaitThat("the upload", () -> objects.held(Operation.PUT) == 1);
+    FutureTask<Void> fsync =
+        new FutureTask<>(
+            () -> {
+              mount.vfs.flush(handle);
+              return null;
+            });
+    Thread syncing = new Thread(fsync);
+    syncing.start();
+    awaitThat("a waiting fsync", () -> isIn(syncing, "awaitChange"));
+
+    objects.release(Operation.PUT);
+    fsync.get();
+    assertThat(objects.fired(Operation.PUT)).isOne();
+    assertClosesWith(content);
+  }
+
   @Test
   void the_journal_keeps_acknowledged_data_while_the_store_is_full() throws Exception {
     write("old", random(1, 900));

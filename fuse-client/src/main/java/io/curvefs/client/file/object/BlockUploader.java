@@ -133,7 +133,12 @@ public final class BlockUploader implements BlockSink {
     block.retried = true;
     block.awaitsRetry = true;
     state.retry.failed();
-    state.attemptFailed(block, failure);
+    if (block.predatesFlush && DirtyDataRetryPolicy.isRejection(failure)) {
+      state.notifyAll(); // space may have been freed before the flush, which retries the upload
+    } else {
+      state.attemptFailed(block, failure);
+    }
+    block.predatesFlush = false;
   }
 
   /**
@@ -231,27 +236,33 @@ public final class BlockUploader implements BlockSink {
 
   private void commitAll() throws ErrorCodeException {
     long failuresBefore = state.failures();
-    long attemptsBefore = state.attemptsFailed();
+    long attemptsBefore;
     long deadline = state.stallDeadline();
     long last;
     synchronized (state) {
+      attemptsBefore = state.attemptsFailed();
       last = state.pending.lastSequence();
+      state.pending.queue.forEach(block -> block.predatesFlush = !block.awaitsRetry);
     }
     retryUploads();
     while (true) {
+      boolean retryDue;
       synchronized (state) {
         state.requireNoFailureSince(failuresBefore);
         if (!state.pending.hasUpTo(last)) {
           return;
         }
         state.requireNoFailedAttemptSince(attemptsBefore, last);
-        if (!mayCommit() || state.pending.uploadedPrefix() == 0) {
+        retryDue = state.pending.awaitingRetry().stream().anyMatch(block -> block.sequence <= last);
+        if (!retryDue && (!mayCommit() || state.pending.uploadedPrefix() == 0)) {
           deadline = stallDeadline(deadline);
           state.awaitChange(deadline);
           continue;
         }
       }
-      if (commitUploaded()) {
+      if (retryDue) {
+        retryUploads();
+      } else if (commitUploaded()) {
         deadline = state.stallDeadline();
       }
     }

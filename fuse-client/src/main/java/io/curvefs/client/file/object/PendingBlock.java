@@ -50,6 +50,9 @@ public final class PendingBlock {
   /** No upload is in flight: the next flush starts one. */
   boolean awaitsRetry;
 
+  /** The upload in flight started before a flush that waits for it. */
+  boolean predatesFlush;
+
   /** Whether it was included in a commit that was sent, possibly by an earlier mount. */
   public boolean sent;
 
