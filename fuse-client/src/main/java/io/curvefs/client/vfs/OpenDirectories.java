@@ -43,8 +43,19 @@ public final class OpenDirectories {
     }
   }
 
+  /**
+   * Opens a directory and returns its handle.
+   *
+   * @throws ErrorCodeException ESTALE if another mount has removed the directory, whether or not
+   *     its attributes are still cached
+   */
   public long open(InodeId directory) throws ErrorCodeException {
-    Attributes attributes = namespace.attributes(directory);
+    Attributes attributes;
+    try {
+      attributes = namespace.attributes(directory);
+    } catch (ErrorCodeException e) {
+      throw e.errorCode() == ErrorCode.ENOENT ? new ErrorCodeException(ErrorCode.ESTALE) : e;
+    }
     if (!attributes.isDirectory()) {
       throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }

@@ -176,6 +176,8 @@ class OpenDirectoriesTest extends OnLocalMount {
     }
     assertThat(refusal(() -> vfs.directories().open(directory))).isEqualTo(ErrorCode.ESTALE);
     assertThat(refusal(() -> vfs.unlink(directory, name("f")))).isEqualTo(ErrorCode.ESTALE);
+    mount.dropCaches();
+    assertThat(refusal(() -> vfs.directories().open(directory))).isEqualTo(ErrorCode.ESTALE);
   }
 
   @Test
