@@ -11,12 +11,14 @@ import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends requests to the leader of a Raft group. Caches the leader, follows redirects and tries the
@@ -107,6 +109,9 @@ public final class LeaderClient {
     private final CompletableFuture<T> result;
     private int attempts;
 
+    /** Why the previous attempt failed; null during the first. */
+    private @Nullable ErrorCodeException previous;
+
     RetryingCall(
         RaftGroupId group,
         RpcMethod method,
@@ -182,10 +187,26 @@ public final class LeaderClient {
       attempts++;
       long pause = BACKOFF_MILLIS.delay(attempts);
       if (deadline.left().toMillis() <= pause) {
-        result.completeExceptionally(last);
+        result.completeExceptionally(withPreviousReason(last));
         return;
       }
+      previous = last;
       timer.schedule(this::attempt, pause, TimeUnit.MILLISECONDS);
+    }
+
+    /**
+     * The deadline may leave the last attempt only a moment, and its timeout must not hide why the
+     * call was retried. The error code stays, because it tells whether the request may have been
+     * executed.
+     */
+    private ErrorCodeException withPreviousReason(ErrorCodeException last) {
+      if (previous == null
+          || deadline.left().toMillis() > 0
+          || Objects.equals(previous.getMessage(), last.getMessage())) {
+        return last;
+      }
+      return new ErrorCodeException(
+          last.errorCode(), last.getMessage() + "; previous attempt: " + previous.getMessage());
     }
   }
 

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ReadReply;
@@ -22,6 +23,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -101,6 +104,39 @@ class RpcTest {
 
     for (int i = 0; i < calls.size(); i++) {
       assertThat(calls.get(i).join().getValue().toStringUtf8()).isEqualTo("n" + i);
+    }
+  }
+
+  @Test
+  void a_last_attempt_that_times_out_does_not_hide_why_the_call_was_retried() {
+    AtomicReference<RpcHandler> next =
+        new AtomicReference<>(
+            failing(new ErrorCodeException(ErrorCode.BUSY, "the disk is missing")));
+    handler.set(
+        (m, r, d) ->
+            next.getAndSet((method, request, deadline) -> new CompletableFuture<>())
+                .handle(m, r, d));
+    ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+    try {
+      LeaderClient leaders = new LeaderClient(client, group -> List.of(address), timer);
+      RpcHandler busy = next.get();
+      assertThat(refusalOf(hello(LONG)))
+          .as("on a connection that is now open")
+          .isEqualTo(ErrorCode.BUSY);
+      next.set(busy);
+
+      CompletableFuture<HelloReply> call =
+          leaders.call(
+              RaftGroupId.COORDINATOR,
+              RpcMethod.HELLO,
+              HelloRequest.getDefaultInstance(),
+              HelloReply.class,
+              Deadline.in(Duration.ofSeconds(3)));
+
+      assertThat(refusalOf(call)).isEqualTo(ErrorCode.TIMED_OUT);
+      assertThatThrownBy(call::join).hasMessageContainingAll("timed out", "the disk is missing");
+    } finally {
+      timer.shutdownNow();
     }
   }
 
