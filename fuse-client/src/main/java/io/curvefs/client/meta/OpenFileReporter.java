@@ -28,8 +28,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reports open files to the leader of each Raft group that the session has used. Each heartbeat
- * reports closes and files opened from the cache; a new leader receives a full report. Thread-safe,
- * except that {@link #report} must be called by one thread only.
+ * reports closes and files opened from the cache; a new leader receives a full report. Thread-safe.
  */
 final class OpenFileReporter {
   private static final Logger log = LoggerFactory.getLogger(OpenFileReporter.class);
@@ -95,7 +94,8 @@ final class OpenFileReporter {
     return List.copyOf(savedGroups.keySet());
   }
 
-  void report(SessionKeeper.ClientSession session) {
+  /** Reports one at a time, so that closes taken by an earlier call are also done on return. */
+  synchronized void report(SessionKeeper.ClientSession session) {
     Map<RaftGroupId, List<OpenInode>> closed = byGroup(files.takeClosed());
     List<OpenInode> acknowledged = new ArrayList<>();
     List<OpenInode> held = files.beginOpenReport();

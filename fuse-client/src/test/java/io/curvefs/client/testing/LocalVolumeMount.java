@@ -18,10 +18,17 @@ import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.BlockDevice;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.function.UnaryOperator;
 
 /** A mounted file system on volumes without a kernel: the VFS over a {@link LocalCluster}. */
 public final class LocalVolumeMount implements AutoCloseable {
+  /**
+   * The timeout of a device operation. A real mount allows a quarter of the quarantine period. With
+   * the short periods of tests that is one second, which an fdatasync on a busy host exceeds.
+   */
+  public static final Duration DEVICE_TIMEOUT = Duration.ofSeconds(60);
+
   public final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   public final MetaClient meta;
   public final NamespaceClient namespace;
@@ -55,7 +62,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     contents =
         new VolumeFileIoProvider(
             namespace,
-            (number, bound) -> faults.apply(volumes.open(number, bound)),
+            (number, bound) -> faults.apply(volumes.open(number, DEVICE_TIMEOUT)),
             new DirtyMemoryLimiter(pool, 48 << 20),
             WallClock.SYSTEM,
             LocalMount.COMMIT_AGE,

@@ -185,7 +185,8 @@ class DefragmenterTest {
 
   private FragmentationTotals defragment() throws IOException, InterruptedException {
     RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
-    VolumeOpener hooked = (volume, bound) -> hooked(volumes.open(volume, bound));
+    VolumeOpener hooked =
+        (volume, bound) -> hooked(volumes.open(volume, LocalVolumeMount.DEVICE_TIMEOUT));
     ends.clear();
     try (VolumeDefragmenter mover =
         VolumeDefragmenter.open(namespace, hooked, volumes.numbers(), ByteRateLimiter.of(0))) {
@@ -222,6 +223,17 @@ class DefragmenterTest {
             });
   }
 
+  /**
+   * Remounts, and returns the number of Raft entries. A mount that has written returns its spare
+   * blocks a few seconds later, which would add an entry.
+   */
+  private double entriesAfterRemount() throws IOException {
+    mount.close();
+    mount = new LocalVolumeMount(cluster, fileSystem);
+    vfs = mount.vfs;
+    return entries();
+  }
+
   private static double entries() {
     return cluster.counted("curvefs.raft.entries", "kind", "MUTATION");
   }
@@ -239,7 +251,7 @@ class DefragmenterTest {
     assertThat(found.extents()).isGreaterThanOrEqualTo(20);
     assertThat(found.bytesToMove()).isEqualTo(196 * 4096).isEqualTo(found.bytes());
 
-    double entries = entries();
+    double entries = entriesAfterRemount();
     FragmentationTotals after = defragment();
     assertThat(entries() - entries).as("reserve and commit").isEqualTo(2);
     assertThat(ends)
@@ -315,7 +327,7 @@ class DefragmenterTest {
   void a_plan_changes_nothing() throws Exception {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     List<BlockExtent> before = chunk(inode, 0);
-    double entries = entries();
+    double entries = entriesAfterRemount();
     assertThat(survey().fragmentedFiles()).isEqualTo(1);
     assertThat(entries()).isEqualTo(entries);
     assertThat(chunk(inode, 0)).isEqualTo(before);
@@ -325,8 +337,8 @@ class DefragmenterTest {
   void an_open_file_is_skipped_and_named_until_it_is_closed() throws Exception {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     byte[] content = random(5, 200_000);
+    double entries = entriesAfterRemount();
     long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
-    double entries = entries();
     FragmentationTotals after = defragment();
     assertThat(ends)
         .containsExactly(
@@ -418,8 +430,9 @@ class DefragmenterTest {
     vfs.release(file.handle());
     mount.meta.reportOpensNow();
     assertThat(chunk(inode, 1)).as("pieces of the second chunk").hasSizeGreaterThan(1);
-    double entries = entries();
+    double entries = entriesAfterRemount();
     FragmentationTotals after = defragment();
+    assertThat(ends).containsExactly(new DefragResult("/f", DefragResult.DefragOutcome.MOVED, ""));
     assertThat(entries() - entries).as("of two chunks").isEqualTo(4);
     assertThat(after.extents()).isEqualTo(1);
     assertThat(chunk(inode, 1)).hasSize(1);
