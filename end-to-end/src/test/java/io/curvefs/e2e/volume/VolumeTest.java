@@ -38,11 +38,13 @@ class VolumeTest {
 
   /**
    * Overwrites the beginning of a file, which stays in the mount's memory to be written to the
-   * file's blocks; later the middle. Ends with 7 when it is told then that this is impossible.
+   * file's blocks; later the middle. Ends with 7 when it is told then that this is impossible. Its
+   * lock on a second file shows other mounts whether the session of its mount has expired.
    */
   private static final String LATE_WRITER =
       """
-      import os, sys, time
+      import fcntl, os, sys, time
+      fcntl.flock(os.open(sys.argv[4], os.O_RDWR), fcntl.LOCK_EX)
       file = os.open(sys.argv[1], os.O_RDWR)
       os.pwrite(file, b'late' * 500000, 0)
       open(sys.argv[2], 'w').close()
@@ -214,6 +216,7 @@ class VolumeTest {
     byte[] old = new byte[30 << 20];
     Arrays.fill(old, (byte) 'A');
     Files.write(sleeper.path("victim"), old);
+    Files.createFile(sleeper.path("lock"));
     Path written = cluster.directory().resolve("written");
     Path woken = cluster.directory().resolve("woken");
     // Not in this process: what it starts closes its files, and would wait for the sleeper.
@@ -224,29 +227,27 @@ class VolumeTest {
                 LATE_WRITER,
                 sleeper.path("victim").toString(),
                 written.toString(),
-                woken.toString())
+                woken.toString(),
+                sleeper.path("lock").toString())
             .redirectErrorStream(true)
             .redirectOutput(cluster.directory().resolve("writer.log").toFile())
             .start();
-    Await.until("the first write", Duration.ofSeconds(30), () -> Files.exists(written));
-    signal("STOP", pid);
     String wanted;
     try {
-      Files.delete(other.path("victim"));
-      Await.until(
-          "the lease's end, and the fence's",
-          SETTLED_MAX,
-          () -> {
-            SpaceUsage usage = cluster.usage("fenced");
-            return usage.used() == 0 && usage.quarantined() == 0 && usage.reserved() == 0;
-          });
-      fill(other, "taken");
-      wanted = Shell.bash(other.root(), "md5sum < taken");
+      Await.until("the first write", Duration.ofSeconds(30), () -> Files.exists(written));
+      signal("STOP", pid);
+      try {
+        wanted = reuseBlocksOfVictim(other);
+      } finally {
+        signal("CONT", pid);
+      }
+      Files.createFile(woken);
+      assertThat(writer.waitFor())
+          .as("the status of who writes to a file that is gone")
+          .isEqualTo(7);
     } finally {
-      signal("CONT", pid);
+      writer.destroyForcibly();
     }
-    Files.createFile(woken);
-    assertThat(writer.waitFor()).as("the status of who writes to a file that is gone").isEqualTo(7);
     other.dropCaches();
     assertThat(Shell.bash(other.root(), "md5sum < taken")).isEqualTo(wanted);
     requireSound("fenced");
@@ -258,6 +259,27 @@ class VolumeTest {
         () -> Shell.tryBash(sleeper.root(), "echo awake > f && sync f").exit() == 0);
     sleeper.unmount();
     other.unmount();
+  }
+
+  /**
+   * Deletes the stopped mount's file and fills the volume. Returns the checksum of the new file.
+   */
+  private static String reuseBlocksOfVictim(Mount other) throws IOException {
+    // An open file that is deleted before the session expires keeps its blocks for 30 minutes.
+    Await.until(
+        "the expiry of the stopped mount's session",
+        SETTLED_MAX,
+        () -> Shell.run("flock", "-n", other.path("lock"), "true").exit() == 0);
+    Files.delete(other.path("victim"));
+    Await.until(
+        "the end of the quarantine",
+        SETTLED_MAX,
+        () -> {
+          SpaceUsage usage = cluster.usage("fenced");
+          return usage.used() == 0 && usage.quarantined() == 0 && usage.reserved() == 0;
+        });
+    fill(other, "taken");
+    return Shell.bash(other.root(), "md5sum < taken");
   }
 
   private static void signal(String name, long pid) {
