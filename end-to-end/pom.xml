@@ -43,5 +43,29 @@
         </plugins>
       </build>
     </profile>
+    <!-- For all long tests: the class that needs the machine to itself runs after the others. -->
+    <profile>
+      <id>long</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-surefire-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>default-test</id>
+                <configuration>
+                  <excludes><exclude>**/*$*</exclude><exclude>**/ClusterDownloadTest.java</exclude></excludes>
+                </configuration>
+              </execution>
+              <execution>
+                <id>alone</id>
+                <goals><goal>test</goal></goals>
+                <configuration><includes><include>**/ClusterDownloadTest.java</include></includes></configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
   </profiles>
 </project>
