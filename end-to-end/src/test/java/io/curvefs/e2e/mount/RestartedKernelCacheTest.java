@@ -76,7 +76,7 @@ class RestartedKernelCacheTest {
       // The fstat lets the kernel serve the read without asking for the length first.
       assertThat(appender.ask("os.write(log, b' lost'), os.fstat(log).st_size"))
           .isEqualTo("(5, 12)");
-      Shell.run("kill", "-STOP", worker).ok();
+      stopAllThreads(worker);
 
       Runnable read = () -> beginAndAwaitBlocked(reader, "os.pread(log, 12, 0)");
       Runnable write = () -> beginAndAwaitBlocked(appender, "os.write(log, b' late')");
@@ -88,6 +88,16 @@ class RestartedKernelCacheTest {
           .matches("EIO b'flushed'|(EIO|5) b'flushed lost'");
     }
     mount.unmount();
+  }
+
+  /** Signals are asynchronous: a thread may still serve a request after kill has returned. */
+  private static void stopAllThreads(String pid) {
+    Shell.run("kill", "-STOP", pid).ok();
+    Path threads = Path.of("/proc", pid, "task");
+    Await.until(
+        "all threads to stop",
+        SOON,
+        () -> Shell.tryBash(threads, "grep -h ^State: */status").out().matches("(State:\tT.*\n)+"));
   }
 
   private static void beginAndAwaitBlocked(Python program, String call) {
