@@ -123,10 +123,12 @@ class ClusterRotateKeyTest {
         assertThat(cluster.members("rotate-key", "--grace", "1d").oneLineError())
             .contains("all metaservers must be up", "metaserver 3");
         cluster.startMetaserver(3);
-        Await.until(
-            "the restarted server to delete the old key",
-            SOON,
-            () -> cluster.metaserver(3).log().contains("the grace period has ended"));
+        for (int id : List.of(1, 2, 3)) { // each learns of the end from its own heartbeat
+          Await.until(
+              "metaserver " + id + " to delete the old key",
+              SOON,
+              () -> cluster.metaserver(id).log().contains("the grace period has ended"));
+        }
         assertThat(cluster.fs("list", "--token-file", oldAdmin).oneLineError())
             .contains("was the cluster key rotated?");
         assertThat(cluster.members("token", "list").ok().out())
