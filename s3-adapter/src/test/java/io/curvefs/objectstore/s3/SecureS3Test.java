@@ -154,17 +154,13 @@ class SecureS3Test {
   }
 
   private S3ObjectStore open(String host) {
-    return open(host, noBundle);
+    return open(host, noBundle, S3ConnectionLimits.DEFAULTS);
   }
 
-  private S3ObjectStore open(String host, CaBundle trusted) {
+  private S3ObjectStore open(String host, CaBundle trusted, S3ConnectionLimits limits) {
     S3Location location =
         new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS);
-    return new S3ObjectStore(
-        () -> location,
-        trusted,
-        S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10)),
-        new ObjectStoreMetrics());
+    return new S3ObjectStore(() -> location, trusted, limits, new ObjectStoreMetrics());
   }
 
   @Test
@@ -195,7 +191,7 @@ class SecureS3Test {
         new CaBundle(Map.of("AWS_CA_BUNDLE", file.toString()), directory.resolve("absent"));
     for (CaBundle trusted : List.of(named, new CaBundle(Map.of(), file))) {
       assertThat(trusted.context()).isNotSameAs(SSLContext.getDefault());
-      try (S3ObjectStore store = open("localhost", trusted)) {
+      try (S3ObjectStore store = open("localhost", trusted, S3ConnectionLimits.DEFAULTS)) {
         BucketProbe.check(store, "ca/");
         assertThat(store.list("ca/", null, 1).objects()).isEmpty();
       }
@@ -215,7 +211,9 @@ class SecureS3Test {
 
   @Test
   void a_certificate_for_another_host_is_refused() {
-    try (S3ObjectStore store = open("127.0.0.1")) {
+    // The handshake is retried until the timeout.
+    S3ConnectionLimits brief = S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10));
+    try (S3ObjectStore store = open("127.0.0.1", noBundle, brief)) {
       ObjectStoreException failure =
           catchThrowableOfType(
               ObjectStoreException.class,
