@@ -10,8 +10,10 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -20,6 +22,8 @@ import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import javax.net.ssl.SSLSocket;
+import javax.net.ssl.SSLSocketFactory;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -155,6 +159,12 @@ class S3RefusalsTest {
 
   @Test
   void https_to_a_plain_http_endpoint_is_unreachable() throws Exception {
+    URI plain = URI.create(server.endpoint());
+    // Loads the classes for TLS, which can take longer than the timeout of the calls below.
+    try (SSLSocket socket =
+        (SSLSocket) SSLSocketFactory.getDefault().createSocket(plain.getHost(), plain.getPort())) {
+      assertThat(catchThrowableOfType(IOException.class, socket::startHandshake)).isNotNull();
+    }
     S3Location location =
         new S3Location("bucket", server.endpoint().replace("http:", "https:"), "us-east-1", KEYS);
     assertThat(refusals(location, Kind.UNREACHABLE))

@@ -73,6 +73,10 @@ class SecureS3Test {
             .getServerSocketFactory()
             .createServerSocket(0, 50, InetAddress.getLoopbackAddress());
     threads.execute(this::accept);
+    // Loading the classes for TLS can outlast the connect timeout, which costs a connection.
+    try (S3ObjectStore store = open("localhost")) {
+      store.putAndWait("first", List.of(ByteBuffer.allocateDirect(1)));
+    }
   }
 
   @AfterAll
