@@ -73,7 +73,7 @@ class SecureS3Test {
             .getServerSocketFactory()
             .createServerSocket(0, 50, InetAddress.getLoopbackAddress());
     threads.execute(this::accept);
-    // Loading the classes for TLS can outlast the connect timeout, which costs a connection.
+    // The first TLS request loads many classes, so it runs before connections are counted.
     try (S3ObjectStore store = open("localhost")) {
       store.putAndWait("first", List.of(ByteBuffer.allocateDirect(1)));
     }
