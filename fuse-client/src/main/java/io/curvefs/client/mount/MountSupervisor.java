@@ -1,8 +1,8 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.ProcFiles;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -28,13 +28,8 @@ public final class MountSupervisor {
   }
 
   public static boolean isSupervisor(ProcessHandle process) {
-    try {
-      Path commandLine = Path.of("/proc", Long.toString(process.pid()), "cmdline");
-      return Files.readString(commandLine, StandardCharsets.ISO_8859_1)
-          .contains("/libexec/supervise-mount\0");
-    } catch (IOException e) {
-      return false; // it has exited
-    }
+    Path commandLine = Path.of("/proc", Long.toString(process.pid()), "cmdline");
+    return ProcFiles.read(commandLine).contains("/libexec/supervise-mount\0");
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Parses and formats sizes, durations and file names of arbitrary bytes.
+ * Parses and formats sizes and file names of arbitrary bytes, and reads the text files of /proc.
  *
  * <p>Must not depend on any other CurveFS package.
  */

@@ -1,8 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
+import io.curvefs.client.text.ProcFiles;
 import java.nio.file.Path;
 
 /**
@@ -24,14 +22,7 @@ final class FatalSignalDetector {
   private FatalSignalDetector() {}
 
   static boolean isKilled(int thread) {
-    try {
-      return isKilled(
-          Files.readString(
-              Path.of("/proc/" + thread + "/task/" + thread + "/stat"),
-              StandardCharsets.ISO_8859_1));
-    } catch (IOException e) {
-      return false; // the thread is gone, so it is not waiting
-    }
+    return isKilled(ProcFiles.read(Path.of("/proc/" + thread + "/task/" + thread + "/stat")));
   }
 
   /**
@@ -42,7 +33,7 @@ final class FatalSignalDetector {
   private static boolean isKilled(String stat) {
     String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" ");
     if (fields.length <= EXIT_CODE - FIRST_AFTER_NAME) {
-      return false;
+      return false; // the thread is gone, so it is not waiting
     }
     return (field(fields, FLAGS) & PF_EXITING) != 0
         ? (field(fields, EXIT_CODE) & TERMINATING_SIGNAL) != 0

@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.text.ProcFiles;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -9,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,7 +59,7 @@ final class IdmapCaller implements CallerCredentials {
       return false;
     }
     // There are several ids if /proc belongs to an ancestor of this namespace.
-    return field(read(Path.of("/proc/self/status")), "NSpid").size() == 1;
+    return ProcFiles.field(ProcFiles.read(Path.of("/proc/self/status")), "NSpid").size() == 1;
   }
 
   @Override
@@ -80,7 +80,8 @@ final class IdmapCaller implements CallerCredentials {
   @Override
   public boolean isInGroup(int gid) {
     return isKnown()
-        && (gid() == gid || field(status(), "Groups").contains(Integer.toUnsignedString(gid)));
+        && (gid() == gid
+            || ProcFiles.field(status(), "Groups").contains(Integer.toUnsignedString(gid)));
   }
 
   /** Returns the caller's /proc/PID/status, or an empty string if the caller is unknown. */
@@ -92,15 +93,18 @@ final class IdmapCaller implements CallerCredentials {
   }
 
   private String statusIfUnmapped(Path caller) {
-    if (!read(caller.resolve("uid_map")).equals(read(proc.resolve("self/uid_map")))) {
+    if (!ProcFiles.read(caller.resolve("uid_map"))
+        .equals(ProcFiles.read(proc.resolve("self/uid_map")))) {
       return "";
     }
-    String text = read(caller.resolve("status"));
+    String text = ProcFiles.read(caller.resolve("status"));
     if (id(text, "Uid") == 0) {
       return text;
     }
-    String mounts = read(caller.resolve("mountinfo"));
-    return mounts.isEmpty() || lines(mounts).anyMatch(IdmapCaller::isIdMapped) ? "" : text;
+    String mounts = ProcFiles.read(caller.resolve("mountinfo"));
+    return mounts.isEmpty() || ProcFiles.lines(mounts).anyMatch(IdmapCaller::isIdMapped)
+        ? ""
+        : text;
   }
 
   private static boolean isIdMapped(String mount) {
@@ -109,29 +113,7 @@ final class IdmapCaller implements CallerCredentials {
   }
 
   private static int id(String status, String name) {
-    List<String> ids = field(status, name);
+    List<String> ids = ProcFiles.field(status, name);
     return ids.size() > FS_ID ? Integer.parseUnsignedInt(ids.get(FS_ID)) : UNKNOWN;
-  }
-
-  private static List<String> field(String status, String name) {
-    return lines(status)
-        .filter(line -> line.startsWith(name + ":"))
-        .flatMap(line -> Stream.of(line.split("\\s+", -1)).skip(1))
-        .filter(word -> !word.isEmpty())
-        .toList();
-  }
-
-  /** Splits at newlines only: the kernel escapes no other line separator in a name. */
-  private static Stream<String> lines(String text) {
-    return Stream.of(text.split("\n", -1));
-  }
-
-  /** Returns an empty string if the file cannot be read. */
-  private static String read(Path file) {
-    try {
-      return Files.readString(file, StandardCharsets.ISO_8859_1);
-    } catch (IOException e) {
-      return "";
-    }
   }
 }

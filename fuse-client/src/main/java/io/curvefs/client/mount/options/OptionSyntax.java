@@ -2,7 +2,6 @@ package io.curvefs.client.mount.options;
 
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.SecondsParser;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -33,7 +32,7 @@ record OptionSyntax<T>(
       new OptionSyntax<>("N", "a whole number", OptionSyntax::count);
 
   static final OptionSyntax<Duration> SECONDS =
-      new OptionSyntax<>("SECONDS", "such as 30 or 0.5", SecondsParser::parse);
+      new OptionSyntax<>("SECONDS", "such as 30 or 0.5", OptionSyntax::seconds);
 
   /** Whether a cache also stores written blocks. */
   static final OptionSyntax<Boolean> POPULATE =
@@ -79,6 +78,19 @@ record OptionSyntax<T>(
     } catch (NumberFormatException e) {
       throw new IllegalArgumentException("option " + name + "=" + text + " is not a number", e);
     }
+  }
+
+  private static Duration seconds(String name, String text) {
+    try {
+      double seconds = Double.parseDouble(text);
+      if (seconds >= 0 && seconds <= 1e9) {
+        return Duration.ofNanos((long) (seconds * 1e9));
+      }
+    } catch (NumberFormatException e) {
+      // reported below
+    }
+    throw new IllegalArgumentException(
+        "option " + name + "=" + text + " is not a number of seconds such as 1 or 0.5");
   }
 
   private static boolean all(String name, String text) {

@@ -63,7 +63,7 @@ public final class OptionWarnings {
                 .formatted(
                     name,
                     value,
-                    text(bytes),
+                    ByteSize.text(bytes),
                     option.equals(MountOptionCatalog.CACHE_FREE) ? "10% or 50G" : "500M or 100G"));
       }
     }
@@ -75,7 +75,7 @@ public final class OptionWarnings {
               .formatted(
                   given.get("cache_size"),
                   disk.filesMax(),
-                  text(inFiles),
+                  ByteSize.text(inFiles),
                   disk.bytesMax() / BLOCK_BYTES_MAX));
     }
     MemoryBudget budget = MemoryBudget.of(options, memoryBytes, false);
@@ -85,7 +85,8 @@ public final class OptionWarnings {
       warnings.add(
           ("memory_cache and write_buffer (%s) plus the heap for known_files and cache_files"
                   + " (%s) exceed the available memory, %s: the mount may be killed when it uses them")
-              .formatted(text(buffers), text(heapBytes), text(memoryBytes)));
+              .formatted(
+                  ByteSize.text(buffers), ByteSize.text(heapBytes), ByteSize.text(memoryBytes)));
     }
     if (!options.writeback().enabled()) {
       addIneffective(warnings, given, WRITEBACK_ONLY, "without option writeback");
@@ -110,9 +111,5 @@ public final class OptionWarnings {
         warnings.add("option " + option.name() + " has no effect " + where);
       }
     }
-  }
-
-  private static String text(long bytes) {
-    return ByteSize.text(bytes);
   }
 }

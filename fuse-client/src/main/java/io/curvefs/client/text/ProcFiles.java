@@ -1,0 +1,36 @@
+package io.curvefs.client.text;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
+
+/** Reads the text files of /proc; see proc(5). */
+public final class ProcFiles {
+  private ProcFiles() {}
+
+  /** Returns an empty string if the file cannot be read. */
+  public static String read(Path file) {
+    try {
+      return Files.readString(file, StandardCharsets.ISO_8859_1);
+    } catch (IOException e) {
+      return "";
+    }
+  }
+
+  /** Splits at newlines only: the kernel escapes no other line separator in a name. */
+  public static Stream<String> lines(String text) {
+    return Stream.of(text.split("\n", -1));
+  }
+
+  /** Returns the words of a field of /proc/PID/status; none if it is missing. */
+  public static List<String> field(String status, String name) {
+    return lines(status)
+        .filter(line -> line.startsWith(name + ":"))
+        .flatMap(line -> Stream.of(line.split("\\s+", -1)).skip(1))
+        .filter(word -> !word.isEmpty())
+        .toList();
+  }
+}
