@@ -85,7 +85,7 @@ final class HandoverReceiver {
     } catch (MountControlClient.AttributeException e) {
       String reason =
           switch (e.errno) {
-            case MountControlClient.NO_DATA ->
+            case Errno.ENODATA ->
                 "it was mounted with norestart or by an earlier version; unmount it and mount it again";
             case Errno.EACCES -> "another user has mounted it";
             case Errno.ENOENT, ESTALE ->

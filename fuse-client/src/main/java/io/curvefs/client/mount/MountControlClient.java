@@ -18,24 +18,16 @@ import java.util.TreeMap;
  * root.
  */
 public final class MountControlClient {
-  private static final int VALUE_BYTES_MAX = 64 << 10;
-
-  /** EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version. */
-  private static final int NOT_SUPPORTED = 95;
-
-  static final int NO_DATA = 61;
+  static final int VALUE_BYTES_MAX = 64 << 10;
 
   /**
    * ENOTCONN: the only error that means the mount process is dead. Any other error comes from a
    * live process.
    */
-  private static final int NOT_CONNECTED = 107;
-
-  /** EROFS: the kernel rejects every setxattr on a read-only mount. */
-  static final int READ_ONLY = 30;
+  static final int NOT_CONNECTED = 107;
 
   /** O_PATH and O_CLOEXEC. */
-  private static final int PATH_ONLY_FLAGS = 0x280000;
+  static final int PATH_ONLY_FLAGS = 0x280000;
 
   private static final LibC LIBC = LibC.INSTANCE;
 
@@ -105,7 +97,7 @@ public final class MountControlClient {
 
   /** Opens a reference that keeps the mount alive. */
   public MountReference hold() throws IOException {
-    int descriptor = LIBC.open(nulTerminated(root), PATH_ONLY_FLAGS, 0);
+    int descriptor = LIBC.open(FileNameCodec.cString(root), PATH_ONLY_FLAGS, 0);
     if (descriptor < 0) {
       throw lastError();
     }
@@ -198,7 +190,7 @@ public final class MountControlClient {
     try {
       setAttribute(MountControlHandler.DROP_CACHES, what.getBytes(StandardCharsets.UTF_8));
     } catch (AttributeException e) {
-      if (e.errno != READ_ONLY) {
+      if (e.errno != Errno.EROFS) { // the kernel rejects every setxattr on a read-only mount
         throw e;
       }
       attribute(MountControlHandler.DROP_CACHES_VIA_GET + what);
@@ -227,7 +219,7 @@ public final class MountControlClient {
    */
   byte[] attribute(String name) throws IOException {
     byte[] value = new byte[VALUE_BYTES_MAX];
-    long length = LIBC.getxattr(nulTerminated(root), name, value, value.length);
+    long length = LIBC.getxattr(FileNameCodec.cString(root), name, value, value.length);
     if (length < 0) {
       throw lastError();
     }
@@ -240,14 +232,9 @@ public final class MountControlClient {
    * @throws AttributeException with the errno
    */
   void setAttribute(String name, byte[] value) throws IOException {
-    if (LIBC.setxattr(nulTerminated(root), name, value, value.length, 0) != 0) {
+    if (LIBC.setxattr(FileNameCodec.cString(root), name, value, value.length, 0) != 0) {
       throw lastError();
     }
-  }
-
-  private static byte[] nulTerminated(Path path) {
-    byte[] bytes = FileNameCodec.bytes(path);
-    return Arrays.copyOf(bytes, bytes.length + 1);
   }
 
   private IOException lastError() {
@@ -259,8 +246,9 @@ public final class MountControlClient {
       return new AttributeException(
           "permission denied: this requires write access to the directory " + root, errno);
     }
+    // EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version.
     return new AttributeException(
-        errno == NOT_SUPPORTED || errno == NO_DATA
+        errno == Errno.EOPNOTSUPP || errno == Errno.ENODATA
             ? "the mount at " + root + " does not support this request: it may run an older version"
             : "the request to the mount at " + root + " failed (errno " + errno + "): see its log",
         errno);

@@ -65,15 +65,12 @@ final class MountControlHandler implements ControlXattrs {
    */
   static final String MEMORY_ONLY = "memory";
 
-  /** Drops the mount's caches. */
+  /**
+   * Drops the mount's caches. With {@code memoryOnly}, only the memory tier is dropped; the
+   * kernel's caches and the metadata cache are kept.
+   */
   @FunctionalInterface
   interface CacheDropper {
-    /**
-     * Drops the caches.
-     *
-     * @param memoryOnly whether to drop only the memory tier, so that the next reads come from
-     *     lower tiers; the kernel's caches and the metadata cache are then kept
-     */
     void drop(boolean memoryOnly) throws IOException;
   }
 

@@ -25,15 +25,11 @@ import org.jspecify.annotations.Nullable;
  * polls, and any thread may cancel.
  */
 public final class TreeJobHandle implements AutoCloseable {
-  private static final int VALUE_BYTES_MAX = 64 << 10;
+  private static final int VALUE_BYTES_MAX = MountControlClient.VALUE_BYTES_MAX;
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
   private static final long STOP_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
 
-  /** O_PATH and O_CLOEXEC. */
-  private static final int PATH_ONLY_FLAGS = 0x280000;
-
-  private static final int NOT_CONNECTED = 107;
   private static final int CONNECTION_ABORTED = 103;
   private static final LibC LIBC = LibC.INSTANCE;
 
@@ -62,7 +58,8 @@ public final class TreeJobHandle implements AutoCloseable {
   public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
     String adminTicket = ticket(directory, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    int descriptor = LIBC.open(cString(directory), PATH_ONLY_FLAGS, 0);
+    int descriptor =
+        LIBC.open(FileNameCodec.cString(directory), MountControlClient.PATH_ONLY_FLAGS, 0);
     if (descriptor < 0) {
       throw failure(directory, Errno.last());
     }
@@ -86,7 +83,7 @@ public final class TreeJobHandle implements AutoCloseable {
 
   private static @Nullable String ticket(Path path, String attribute) throws IOException {
     byte[] value = new byte[256];
-    long length = LIBC.getxattr(cString(path), attribute, value, value.length);
+    long length = LIBC.getxattr(FileNameCodec.cString(path), attribute, value, value.length);
     if (length < 0) {
       int errno = Errno.last();
       if (errno == Errno.EOPNOTSUPP
@@ -107,7 +104,9 @@ public final class TreeJobHandle implements AutoCloseable {
     // An attribute's name has at most 255 bytes.
     String target = (bucket + "/" + prefix).replaceFirst("(?s)([ -~]{0,200}).*", "$1");
     byte[] value = new byte[VALUE_BYTES_MAX];
-    long length = LIBC.getxattr(cString(path), TreeJobs.LOCATIONS + target, value, value.length);
+    long length =
+        LIBC.getxattr(
+            FileNameCodec.cString(path), TreeJobs.LOCATIONS + target, value, value.length);
     if (length < 0) {
       throw failure(path, Errno.last());
     }
@@ -198,16 +197,12 @@ public final class TreeJobHandle implements AutoCloseable {
         switch (errno) {
           case Errno.EOPNOTSUPP, Errno.ENODATA ->
               "the mount of " + name + " runs an older version: remount it with this version";
-          case NOT_CONNECTED, CONNECTION_ABORTED ->
+          case MountControlClient.NOT_CONNECTED, CONNECTION_ABORTED ->
               "the mount process of " + name + " has ended: unmount it and mount it again";
           case Errno.EBUSY ->
               "the mount of " + name + " is running too many tree commands: try again later";
           default -> name + ": " + reason(errno);
         });
-  }
-
-  private static byte[] cString(Path path) {
-    return FileNameCodec.bytes(FileNameCodec.of(path) + "\0");
   }
 
   /** Cancels the job unless it is done, and waits for it to stop. */

@@ -1,14 +1,13 @@
 package io.curvefs.client.mount;
 
-import static io.curvefs.client.mount.MountControlClient.NO_DATA;
-import static io.curvefs.client.mount.MountControlClient.READ_ONLY;
-
 import io.curvefs.client.mount.MountControlClient.AttributeException;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.runtime.libc.Errno;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -21,9 +20,6 @@ import org.jspecify.annotations.Nullable;
  * A handle through which commands manage the warmup jobs of a mount on this host. Not thread-safe.
  */
 public final class WarmupControlClient {
-
-  /** EIO. */
-  private static final int EIO = 5;
 
   private final MountControlClient mount;
   private boolean readOnly;
@@ -137,7 +133,7 @@ public final class WarmupControlClient {
    * unavailable.
    */
   private IOException withReason(AttributeException failure) {
-    if (failure.errno != EIO) {
+    if (failure.errno != ErrorCode.EIO.code()) {
       return failure;
     }
     try {
@@ -164,7 +160,7 @@ public final class WarmupControlClient {
       set(WarmupProtocol.PREFIX + verb, value);
       return true;
     } catch (AttributeException e) {
-      if (e.errno != READ_ONLY) {
+      if (e.errno != Errno.EROFS) {
         throw e;
       }
       readOnly = true;
@@ -188,7 +184,7 @@ public final class WarmupControlClient {
     try {
       return get(WarmupProtocol.PREFIX + name);
     } catch (AttributeException e) {
-      if (e.errno == NO_DATA) {
+      if (e.errno == Errno.ENODATA) {
         return null;
       }
       throw e;
@@ -202,7 +198,7 @@ public final class WarmupControlClient {
       while (!sendCommand(WarmupProtocol.CANCEL, value)) {}
       return true;
     } catch (AttributeException e) {
-      if (e.errno == NO_DATA) {
+      if (e.errno == Errno.ENODATA) {
         return false;
       }
       throw e;

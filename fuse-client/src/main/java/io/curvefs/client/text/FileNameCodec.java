@@ -76,6 +76,11 @@ public final class FileNameCodec {
     return bytes(of(path));
   }
 
+  /** Returns the bytes of a path followed by a NUL, for a system call. */
+  public static byte[] cString(Path path) {
+    return bytes(of(path) + "\0");
+  }
+
   /** Returns the path with exactly these bytes. Java's own conversion depends on the locale. */
   public static Path path(String text) {
     if (isAscii(text)) {
