@@ -21,6 +21,7 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.error.ErrorCodeException;
@@ -28,6 +29,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.time.WallClock;
@@ -141,21 +143,21 @@ public final class MountProcess implements AutoCloseable {
       PagePool pool = opened(new MmapPageMemory(budget.totalBytes())).pool();
       DirtyMemoryLimiter writeBuffer =
           new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
-      Vfs.KernelCacheState seen = new Vfs.KernelCacheState(options.meta().knownFiles());
+      KernelCacheTracker seen = new KernelCacheTracker(options.meta().knownFiles());
       if (fileSystem.hasVolumeStorage()) {
         warn(listener, OptionWarnings.onVolumes(options));
       }
       this.path =
           opened(
               fileSystem.hasVolumeStorage()
-                  ? new VolumeDataPath(namespace, options, writeBuffer, seen.listener())
+                  ? new VolumeDataPath(namespace, options, writeBuffer, seen)
                   : new ObjectDataPath(
                       namespace,
                       this.mountPoint,
                       options,
                       budget,
                       writeBuffer,
-                      seen.listener(),
+                      seen,
                       listener::onProgress));
       warn(listener, path.warnings());
       this.data = path.fileIoProvider();
@@ -437,7 +439,7 @@ public final class MountProcess implements AutoCloseable {
    * Relative paths must not be used afterwards.
    */
   public void leaveWorkingDirectory() {
-    fuse.leaveWorkingDirectory();
+    LibC.INSTANCE.chdir("/");
   }
 
   /** Waits for the unmount, then shuts down cleanly. */

@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -56,44 +57,21 @@ final class DirectoryOffsetIndex {
     this.namesMax = namesMax;
   }
 
-  /** A page as it was first listed. */
-  static final class ListingPage {
-    private final long number;
-    private final ByteString after;
-    private final ByteString last;
-    private final int count;
-    private final SoftReference<long[]> hashes;
-
-    private ListingPage(
-        long number, ByteString after, ByteString last, int count, long @Nullable [] hashes) {
-      this.number = number;
-      this.after = after;
-      this.last = last;
-      this.count = count;
-      this.hashes = new SoftReference<>(hashes);
-    }
-
-    /** Returns the position of the page's first entry. */
-    long number() {
-      return number;
-    }
-
-    /** Returns the name that precedes the page's first entry. */
-    ByteString after() {
-      return after;
-    }
-
-    ByteString last() {
-      return last;
-    }
-
+  /**
+   * A page as it was first listed. No two pages are equal, because each has its own reference.
+   *
+   * @param number the position of its first entry
+   * @param after the name that precedes its first entry
+   */
+  record ListingPage(
+      long number,
+      ByteString after,
+      ByteString last,
+      int count,
+      SoftReference<long[]> hashReference) {
     /** Returns the hashes of the names, or null if they have been discarded. */
     long @Nullable [] hashes() {
-      return hashes.get();
-    }
-
-    int count() {
-      return count;
+      return hashReference.get();
     }
 
     boolean contains(long wanted) {
@@ -104,9 +82,12 @@ final class DirectoryOffsetIndex {
       return ByteString.unsignedLexicographicalComparator().compare(last, name) < 0;
     }
 
-    /** Returns a position lookup, which must be called with the page's names in order. */
-    PositionLookup positions() {
-      long[] known = hashes.get();
+    /**
+     * Returns a function from a name to its position relative to the page's first entry, or to -1
+     * if it was not in the page. It must be called with the page's names in order.
+     */
+    ToIntFunction<ByteString> positions() {
+      long[] known = hashes();
       if (known == null) {
         int[] next = {0};
         return name -> next[0] < count ? next[0]++ : -1;
@@ -117,18 +98,6 @@ final class DirectoryOffsetIndex {
       }
       return name -> byHash.getOrDefault(hash(name), -1);
     }
-  }
-
-  /** Maps entry names to their positions in a page. */
-  @FunctionalInterface
-  interface PositionLookup {
-    /**
-     * Looks up a name.
-     *
-     * @return the position relative to the page's first entry, or -1 if the name was not in the
-     *     page
-     */
-    int of(ByteString name);
   }
 
   /** Resets the index when the listing restarts. */
@@ -173,7 +142,7 @@ final class DirectoryOffsetIndex {
    */
   @CanIgnoreReturnValue
   ListingPage add(ByteString last, int count, long @Nullable [] hashes, boolean end) {
-    ListingPage page = new ListingPage(end(), lastName(), last, count, hashes);
+    ListingPage page = new ListingPage(end(), lastName(), last, count, new SoftReference<>(hashes));
     if (hashes != null) {
       latest = hashes;
     }
@@ -182,7 +151,7 @@ final class DirectoryOffsetIndex {
     namesKept += page.count;
     for (; namesKept > namesMax; firstKept++) {
       ListingPage oldest = pages.get(firstKept);
-      oldest.hashes.clear();
+      oldest.hashReference.clear();
       namesKept -= oldest.count;
     }
     return page;
@@ -199,7 +168,7 @@ final class DirectoryOffsetIndex {
       at--;
     }
     ListingPage page = pages.get(at);
-    latest = page.hashes.get();
+    latest = page.hashes();
     return page;
   }
 

@@ -15,6 +15,7 @@ import java.lang.ref.SoftReference;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -224,7 +225,7 @@ final class DirectoryStream {
 
   /** Refetches the entries of a page. This may take several requests if entries have been added. */
   private @Nullable DirectoryEntry[] reload(ListingPage page) throws ErrorCodeException {
-    DirectoryOffsetIndex.PositionLookup places = page.positions();
+    ToIntFunction<ByteString> places = page.positions();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();
     while (true) {
@@ -233,7 +234,7 @@ final class DirectoryStream {
         if (page.endsBefore(entry.getName())) {
           return found;
         }
-        int place = places.of(entry.getName());
+        int place = places.applyAsInt(entry.getName());
         if (place >= 0) {
           found[place] = entry;
         }

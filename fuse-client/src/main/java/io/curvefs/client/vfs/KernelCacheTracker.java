@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * its pages. This mount's writes pass through the kernel's caches and do not make them stale;
  * writes by other mounts do. Thread-safe.
  */
-final class KernelCacheTracker implements FileDataListener {
+public final class KernelCacheTracker implements FileDataListener {
   private static final long NONE = -1;
 
   /** The size of a record whose two versions are equal. */
@@ -26,12 +26,12 @@ final class KernelCacheTracker implements FileDataListener {
   private volatile boolean mayHaveUntrackedPages;
 
   /**
-   * Creates a tracker.
+   * Creates a tracker, before the data path, which reports to it.
    *
    * @param filesMax the maximum number of files tracked; the kernel keeps no pages of untracked
    *     files
    */
-  KernelCacheTracker(int filesMax) {
+  public KernelCacheTracker(int filesMax) {
     this.versions =
         new InodeMap<>(
             new CacheSpace(filesMax, FILE_BYTES),

@@ -20,7 +20,6 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -46,19 +45,13 @@ final class QuotaEnforcer {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final LongSupplier nanoTime;
+
   private final Cache<Long, DirectoryQuota> trees =
       Caffeine.newBuilder().maximumSize(TREES_MAX).build();
 
-  QuotaEnforcer(NamespaceClient namespace, OpenFiles files, LongSupplier nanoTime) {
+  QuotaEnforcer(NamespaceClient namespace, OpenFiles files) {
     this.namespace = namespace;
     this.files = files;
-    this.nanoTime = nanoTime;
-  }
-
-  /** Charges an inode that is about to be created in a directory. */
-  void chargeCreate(InodeId parent) throws ErrorCodeException {
-    charge(treesOf(parent), 0, 1, null);
   }
 
   /** Charges inodes and their bytes that are about to be created in a directory. */
@@ -164,7 +157,7 @@ final class QuotaEnforcer {
     private long inodesUsed;
 
     @GuardedBy("this")
-    private long freshUntil = nanoTime.getAsLong();
+    private long freshUntil = System.nanoTime();
 
     /** Files whose local growth may not be known to the metaservers yet. */
     @GuardedBy("this")
@@ -176,7 +169,7 @@ final class QuotaEnforcer {
 
     synchronized void charge(long bytes, int inodes, @Nullable InodeId file)
         throws ErrorCodeException {
-      if (nanoTime.getAsLong() - freshUntil >= 0 || !fits(bytes, inodes)) {
+      if (System.nanoTime() - freshUntil >= 0 || !fits(bytes, inodes)) {
         refresh();
       }
       if (!fits(bytes, inodes)) {
@@ -216,7 +209,7 @@ final class QuotaEnforcer {
             directory,
             e.getMessage());
       }
-      freshUntil = nanoTime.getAsLong() + FRESH_NANOS;
+      freshUntil = System.nanoTime() + FRESH_NANOS;
     }
 
     @GuardedBy("this")

@@ -78,15 +78,10 @@ public final class TreeSupport {
   }
 
   /**
-   * Charges what is about to be created in a directory.
+   * Charges a batch to the quotas and creates it; see {@link BatchClient#create}.
    *
    * @throws ErrorCodeException EDQUOT, or ENOSPC for the quota of the file system
    */
-  public void chargeQuota(InodeId directory, long bytes, int inodes) throws ErrorCodeException {
-    quotas.chargeCreate(directory, bytes, inodes);
-  }
-
-  /** Charges a batch to the quotas and creates it; see {@link BatchClient#create}. */
   @CanIgnoreReturnValue
   public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
@@ -99,7 +94,7 @@ public final class TreeSupport {
       bytes += UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
     }
     synchronized (quotaLock) {
-      chargeQuota(parent, bytes, batch.getEntriesCount());
+      quotas.chargeCreate(parent, bytes, batch.getEntriesCount());
       return namespace.batches().create(batch);
     }
   }

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AttributesToCommit;
-import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
@@ -71,54 +70,31 @@ public final class Vfs {
   public Vfs(
       NamespaceClient namespace,
       FileIoProvider data,
-      KernelCacheState kernelCache,
+      KernelCacheTracker kernelCache,
       ControlXattrs control,
       VfsOptions options) {
     this.namespace = namespace;
-    this.files = new OpenFiles(namespace, data, kernelCache.versions, options.readAheadBytesMax());
+    this.files = new OpenFiles(namespace, data, kernelCache, options.readAheadBytesMax());
     this.paths = new CloseToOpenNameResolver(namespace, this::attributes);
     this.unopened = new ImplicitlyOpenedFiles(files, this::openImplicitly);
     this.siblings = data.siblings();
-    this.kernelCache = kernelCache.versions;
-    this.quotas = new QuotaEnforcer(namespace, files, System::nanoTime);
+    this.kernelCache = kernelCache;
+    this.quotas = new QuotaEnforcer(namespace, files);
     this.renames = new VfsRenameAndLink(namespace, files, quotas, options);
-    this.locks = new FileLocks(namespace, files, this.kernelCache);
-    this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
+    this.locks = new FileLocks(namespace, files, kernelCache);
+    this.clones = new FileCloner(namespace, files, quotas, kernelCache);
     this.trees = new TreeSupport(namespace, files, quotas, clones, paths);
     this.xattrs =
         new XattrHandler(
             namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);
     this.options = options;
-    this.directories =
-        new OpenDirectories(namespace, siblings, files, this.kernelCache, options.root());
-    this.space = new SparseFileOperations(namespace, files, quotas, this.kernelCache, options);
-    VfsHandover handover = new VfsHandover(state(), data, files, directories, this.kernelCache);
+    this.directories = new OpenDirectories(namespace, siblings, files, kernelCache, options.root());
+    this.space = new SparseFileOperations(namespace, files, quotas, kernelCache, options);
+    VfsHandover handover = new VfsHandover(state(), data, files, directories, kernelCache);
     handover.inheritKernelCache();
     state().register(handover);
   }
 
-  /**
-   * Tracks the file versions that the kernel has cached. Created before the data path, which
-   * reports to it.
-   */
-  public static final class KernelCacheState {
-    private final KernelCacheTracker versions;
-
-    /**
-     * Creates the state.
-     *
-     * @param filesMax the maximum number of files whose cached versions are tracked
-     */
-    public KernelCacheState(int filesMax) {
-      versions = new KernelCacheTracker(filesMax);
-    }
-
-    public FileDataListener listener() {
-      return versions;
-    }
-  }
-
-  /** Registers a listener for file opens and closes. */
   public void setOpenListener(OpenListener listener) {
     files.setListener(listener);
   }
@@ -231,7 +207,7 @@ public final class Vfs {
       throws ErrorCodeException {
     options.requireWritable();
     if (!namespace.isAlreadyApplied()) {
-      quotas.chargeCreate(parent);
+      quotas.chargeCreate(parent, 0, 1);
     }
     return Create.newBuilder()
         .setParent(parent.value())

@@ -19,6 +19,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
@@ -220,7 +221,7 @@ public final class LocalMount implements AutoCloseable {
                 meta, sources, journal == null ? source : Writeback.source(journal, source)),
             TieredCacheOptions.DEFAULTS);
     buffer = new DirtyMemoryLimiter(pool, writeBufferBytes);
-    Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
+    KernelCacheTracker seen = new KernelCacheTracker(1_000);
     data =
         new ObjectFileIoProvider(
             namespace,
@@ -229,7 +230,7 @@ public final class LocalMount implements AutoCloseable {
             buffer,
             WallClock.SYSTEM,
             COMMIT_AGE,
-            seen.listener(),
+            seen,
             journal == null
                 ? BlockSinkProvider.BUCKET
                 : Writeback.over(journal, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));

@@ -11,6 +11,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
@@ -56,7 +57,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry, state);
     namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
     pool = new PagePool(64 << 20);
-    Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
+    KernelCacheTracker seen = new KernelCacheTracker(1_000);
     VolumeMeters meters = new VolumeMeters();
     RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
     contents =
@@ -66,7 +67,7 @@ public final class LocalVolumeMount implements AutoCloseable {
             new DirtyMemoryLimiter(pool, 48 << 20),
             WallClock.SYSTEM,
             LocalMount.COMMIT_AGE,
-            seen.listener(),
+            seen,
             meters);
     meters.register(registry, contents);
     for (int number : volumes.numbers()) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.DirectoryEntry;
 import java.util.List;
+import java.util.function.ToIntFunction;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -20,8 +21,8 @@ class DirectoryOffsetIndexTest {
   }
 
   private static List<Integer> placesOf(DirectoryOffsetIndex.ListingPage page, String... names) {
-    DirectoryOffsetIndex.PositionLookup places = page.positions();
-    return Stream.of(names).map(text -> places.of(name(text))).toList();
+    ToIntFunction<ByteString> places = page.positions();
+    return Stream.of(names).map(text -> places.applyAsInt(name(text))).toList();
   }
 
   @Test
