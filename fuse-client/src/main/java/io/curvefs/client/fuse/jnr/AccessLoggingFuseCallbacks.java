@@ -8,7 +8,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
-import java.time.InstantSource;
 import java.util.Locale;
 
 /**
@@ -18,15 +17,13 @@ import java.util.Locale;
 final class AccessLoggingFuseCallbacks {
   private final AccessLog log;
   private final LibFuse libFuse;
-  private final InstantSource clock;
 
   /** The errno returned for this thread's request; 0 if none. */
   private final ThreadLocal<int[]> errno = ThreadLocal.withInitial(() -> new int[1]);
 
-  AccessLoggingFuseCallbacks(AccessLog log, LibFuse libFuse, InstantSource clock) {
+  AccessLoggingFuseCallbacks(AccessLog log, LibFuse libFuse) {
     this.log = log;
     this.libFuse = libFuse;
-    this.clock = clock;
   }
 
   /** Records that this thread's request fails with an errno. */
@@ -44,7 +41,7 @@ final class AccessLoggingFuseCallbacks {
       long gid = Integer.toUnsignedLong(NativeMemory.getInt(context + 4));
       long pid = Integer.toUnsignedLong(NativeMemory.getInt(context + 8));
       int umask = NativeMemory.getInt(context + 12);
-      Instant time = clock.instant();
+      Instant time = Instant.now();
       long begun = System.nanoTime();
       inner.call(request, b, c, d, e, f);
       int code = errno.get()[0];

@@ -22,31 +22,31 @@ final class FuseCallbackTable {
   /** A FUSE operation and its index in the callback table. */
   enum FuseOperation {
     LOOKUP(2),
-    GETATTR(4, RequestTarget.NAMED_INODE),
-    SETATTR(5, RequestTarget.NAMED_INODE),
-    READLINK(6, RequestTarget.NAMED_INODE),
+    GETATTR(4),
+    SETATTR(5),
+    READLINK(6),
     MKNOD(7),
     MKDIR(8),
     UNLINK(9),
     RMDIR(10),
     SYMLINK(11),
     RENAME(12),
-    LINK(13, RequestTarget.NAMED_INODE),
-    OPEN(14, RequestTarget.NAMED_INODE),
+    LINK(13),
+    OPEN(14),
     READ(15),
     WRITE(16),
     FLUSH(17),
     RELEASE(18),
     FSYNC(19),
-    OPENDIR(20, RequestTarget.NAMED_INODE),
+    OPENDIR(20),
     READDIR(21),
     RELEASEDIR(22),
     FSYNCDIR(23),
     STATFS(24),
     SETXATTR(25),
-    GETXATTR(26, RequestTarget.NAMED_INODE),
-    LISTXATTR(27, RequestTarget.NAMED_INODE),
-    REMOVEXATTR(28, RequestTarget.NAMED_INODE),
+    GETXATTR(26),
+    LISTXATTR(27),
+    REMOVEXATTR(28),
     COPY_FILE_RANGE(29), // uses the slot of access; see FuseOpcodeTranslator
     CREATE(30),
     GETLK(31),
@@ -56,32 +56,10 @@ final class FuseCallbackTable {
     FALLOCATE(40);
 
     private final int index;
-    private final RequestTarget subject;
 
     FuseOperation(int index) {
-      this(index, RequestTarget.OTHER);
-    }
-
-    FuseOperation(int index, RequestTarget subject) {
       this.index = index;
-      this.subject = subject;
     }
-
-    /** See {@link RequestTarget#NAMED_INODE}. */
-    boolean targetsNamedInode() {
-      return subject == RequestTarget.NAMED_INODE;
-    }
-  }
-
-  /** The kind of target that a request has. */
-  private enum RequestTarget {
-    /**
-     * An inode that the kernel found by name. Another host may have replaced it under that name.
-     * ESTALE makes the kernel repeat the lookup, whereas ENOENT would reach the application
-     * although the name always existed.
-     */
-    NAMED_INODE,
-    OTHER
   }
 
   private static final int COUNT = 41;

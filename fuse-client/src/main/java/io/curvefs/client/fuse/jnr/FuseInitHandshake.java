@@ -167,15 +167,12 @@ final class FuseInitHandshake {
    * read.
    *
    * @param isAnswered whether an earlier worker has replied, so that only libfuse needs the request
-   * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
-   *     it; a multiple of the page size
    * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
    *     one of the options
    */
-  void run(byte[] request, boolean isAnswered, int dataBytesMax, FuseOptions options)
-      throws IOException {
+  void run(byte[] request, boolean isAnswered, FuseOptions options) throws IOException {
     boolean localFiles = !options.localFiles().isEmpty();
-    boolean isEnlarged = enlargeBuffer(dataBytesMax + HEADERS_BYTES_MAX);
+    boolean isEnlarged = enlargeBuffer(FuseReplies.DATA_BYTES_MAX + HEADERS_BYTES_MAX);
     long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
     NativeMemory.buffer(buffer, request.length).put(request);
     int offeredMinor = field(request, IN_MINOR);
@@ -219,8 +216,8 @@ final class FuseInitHandshake {
         }
         if (isEnlarged && (offered & MAX_PAGES) != 0) {
           addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
-          NativeMemory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);
-          NativeMemory.putInt(buffer + OUT_MAX_PAGES, dataBytesMax / PAGE_BYTES);
+          NativeMemory.putInt(buffer + OUT_MAX_WRITE, FuseReplies.DATA_BYTES_MAX);
+          NativeMemory.putInt(buffer + OUT_MAX_PAGES, FuseReplies.DATA_BYTES_MAX / PAGE_BYTES);
         }
         if (options.idmap()) {
           addFlags(buffer + OUT_FLAGS, MORE_FLAGS);

@@ -20,6 +20,7 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -60,18 +61,12 @@ final class FuseOperations {
   private final FuseMetrics metrics;
   private final FuseRequestRunner requests;
   private final WallClock clock;
-  private final AttributeInvalidator invalidator;
+  private final LongConsumer invalidateAttributes;
   private final PageInvalidator pages;
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
   private final FuseOpcodeTranslator opcodeShim;
   private final ReadWriteRaceDetector recentReads = new ReadWriteRaceDetector();
-
-  /** Invalidates the kernel's cached attributes of an inode. */
-  @FunctionalInterface
-  interface AttributeInvalidator {
-    void invalidateAttributes(long kernelInode);
-  }
 
   /**
    * Creates the request handlers.
@@ -87,7 +82,7 @@ final class FuseOperations {
       FuseMetrics metrics,
       FuseRequestRunner requests,
       WallClock clock,
-      AttributeInvalidator invalidator,
+      LongConsumer invalidateAttributes,
       PageInvalidator pages,
       boolean noOpen,
       @Nullable PassthroughFiles passthroughFiles,
@@ -97,7 +92,7 @@ final class FuseOperations {
     this.metrics = metrics;
     this.requests = requests;
     this.clock = clock;
-    this.invalidator = invalidator;
+    this.invalidateAttributes = invalidateAttributes;
     this.pages = pages;
     this.noOpen = noOpen;
     this.passthroughFiles = passthroughFiles;
@@ -204,31 +199,25 @@ final class FuseOperations {
 
   private void mknod(long request, long parent, long nameAddress, long mode, long device)
       throws IOException {
-    replyEntry(
-        request,
-        parent,
-        nameAddress,
-        vfs.make(
-            replies.caller(request),
-            requests.inode(parent),
-            FuseRequestRunner.name(nameAddress),
-            StatLayout.typeOf((int) mode),
-            StatLayout.permissions((int) mode),
-            (int) device));
+    make(request, parent, nameAddress, StatLayout.typeOf((int) mode), (int) mode, (int) device);
   }
 
   private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
-    replyEntry(
-        request,
-        parent,
-        nameAddress,
+    make(request, parent, nameAddress, FileType.DIRECTORY, (int) mode, 0);
+  }
+
+  private void make(
+      long request, long parent, long nameAddress, FileType type, int mode, int device)
+      throws IOException {
+    Attributes made =
         vfs.make(
             replies.caller(request),
             requests.inode(parent),
             FuseRequestRunner.name(nameAddress),
-            FileType.DIRECTORY,
-            StatLayout.permissions((int) mode),
-            0));
+            type,
+            StatLayout.permissions(mode),
+            device);
+    replyEntry(request, parent, nameAddress, made);
   }
 
   private void symlink(long request, long target, long parent, long nameAddress)
@@ -388,7 +377,7 @@ final class FuseOperations {
     }
     Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
     if (opened.lengthChanged()) {
-      invalidator.invalidateAttributes(inode);
+      invalidateAttributes.accept(inode);
     }
     long handle = opened.handle();
     boolean delivered = false;
@@ -444,7 +433,7 @@ final class FuseOperations {
     ByteBuffer data = NativeMemory.buffer(buffer, (int) size);
     if (opcodeShim.clearsSetuid()
         && vfs.clearSetuidBits(requests.inode(inode), replies.credentials(request))) {
-      invalidator.invalidateAttributes(inode);
+      invalidateAttributes.accept(inode);
     }
     int written = (int) size;
     if (FuseReplies.isMmapWriteback(fileInfo)) {

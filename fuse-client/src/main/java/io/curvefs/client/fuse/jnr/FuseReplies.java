@@ -31,7 +31,7 @@ final class FuseReplies {
 
   private static final int ENTRY_BYTES = ENTRY_ATTR + StatLayout.BYTES + 16;
 
-  /** The maximum size in bytes of one read, write or readdir request. */
+  /** The maximum size in bytes of one read, write or readdir request; whole pages. */
   static final int DATA_BYTES_MAX = 1 << 20;
 
   /** Used only to obtain field offsets. */
@@ -61,9 +61,6 @@ final class FuseReplies {
   private static final int FOPEN_PASSTHROUGH = 1 << 7;
 
   private static final int USAGE_BLOCK_BYTES = 4096;
-
-  /** See errno(3). */
-  private static final int ENOSYS = 38;
 
   private static final int NAME_BYTES_MAX = 255;
 
@@ -124,7 +121,7 @@ final class FuseReplies {
 
   /** Replies ENOSYS, after which the kernel stops sending this operation. */
   void notImplemented(long request) {
-    completeRequest().fuse_reply_err(request, ENOSYS);
+    completeRequest().fuse_reply_err(request, ErrorCode.ENOSYS.code());
   }
 
   void done(long request) {

@@ -9,6 +9,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
+import java.util.EnumSet;
+import java.util.Set;
 
 /**
  * Runs FUSE request handlers, turns their failures into errno replies, and decodes inode numbers
@@ -17,6 +19,23 @@ import java.io.IOException;
 final class FuseRequestRunner {
   /** The kernel's number for the root of the mount, whichever directory that is. */
   static final long KERNEL_ROOT = 1;
+
+  /**
+   * The operations on an inode that the kernel found by name. Another host may have replaced it
+   * under that name. ESTALE makes the kernel repeat the lookup, whereas ENOENT would reach the
+   * application although the name always existed.
+   */
+  private static final Set<FuseOperation> ON_NAMED_INODE =
+      EnumSet.of(
+          FuseOperation.GETATTR,
+          FuseOperation.SETATTR,
+          FuseOperation.READLINK,
+          FuseOperation.LINK,
+          FuseOperation.OPEN,
+          FuseOperation.OPENDIR,
+          FuseOperation.GETXATTR,
+          FuseOperation.LISTXATTR,
+          FuseOperation.REMOVEXATTR);
 
   private final InodeId root;
   private final FuseReplies replies;
@@ -45,7 +64,7 @@ final class FuseRequestRunner {
     } catch (Throwable failure) {
       // No exception may propagate into libfuse, and every request needs a reply.
       int errno = ErrnoMapper.of(operation, failure);
-      if (errno == ErrorCode.ENOENT.code() && operation.targetsNamedInode()) {
+      if (errno == ErrorCode.ENOENT.code() && ON_NAMED_INODE.contains(operation)) {
         errno = ErrorCode.ESTALE.code();
       }
       // Linux retries only system calls that take a path.

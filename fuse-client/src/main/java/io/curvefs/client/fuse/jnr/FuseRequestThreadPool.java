@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -70,17 +71,11 @@ final class FuseRequestThreadPool {
     for (int i = 0; i < minThreads; i++) {
       add();
     }
-    thread("fuse-watch", this::watch);
-  }
-
-  private static void thread(String name, Runnable work) {
-    Thread thread = new Thread(work, name);
-    thread.setDaemon(true);
-    thread.start();
+    AbandonableCallRunner.daemon("fuse-watch", this::watch).start();
   }
 
   private synchronized void add() {
-    thread("fuse-" + size, this::serve);
+    AbandonableCallRunner.daemon("fuse-" + size, this::serve).start();
     size = size + 1;
     running++;
   }

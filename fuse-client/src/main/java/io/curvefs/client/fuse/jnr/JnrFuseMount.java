@@ -7,8 +7,6 @@ import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -16,7 +14,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -36,9 +33,6 @@ public final class JnrFuseMount {
 
   /** struct fuse_args: argc, argv, allocated. */
   private static final int ARGS_BYTES = 24;
-
-  /** struct fuse_out_header: len, error, unique. */
-  private static final int OUT_HEADER_BYTES = 16;
 
   /** Read-ahead and asynchronous direct I/O of all processes; more would queue in the kernel. */
   private static final int MAX_BACKGROUND = 1024;
@@ -93,9 +87,7 @@ public final class JnrFuseMount {
     this.connection = connection;
     this.libFuse = load();
     AccessLoggingFuseCallbacks trace =
-        accessLog == null
-            ? null
-            : new AccessLoggingFuseCallbacks(accessLog, libFuse, InstantSource.system());
+        accessLog == null ? null : new AccessLoggingFuseCallbacks(accessLog, libFuse);
 
     FuseMetrics metrics = new FuseMetrics(registry);
     this.replies =
@@ -141,7 +133,7 @@ public final class JnrFuseMount {
             : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics, state, vfs.openInodes());
     this.inFlight =
         new InFlightFuseRequests(
-            FatalSignalDetector::isKilled, this::interrupt, System::nanoTime, state);
+            FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
     this.threads =
         new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
@@ -304,7 +296,7 @@ public final class JnrFuseMount {
       FuseInitHandshake init = new FuseInitHandshake(libFuse, session, channel);
       boolean isInherited = connection.isInherited();
       byte[] request = isInherited ? FuseConnection.initRequest(state) : init.receive();
-      init.run(request, isInherited, FuseReplies.DATA_BYTES_MAX, options);
+      init.run(request, isInherited, options);
       if (!isInherited) {
         if (localFiles != null) {
           checkPassthrough(options.localFiles(), localFiles);
@@ -363,24 +355,6 @@ public final class JnrFuseMount {
     } finally {
       replies.releaseScratch();
     }
-  }
-
-  /**
-   * Fails a request with EINTR, bypassing libfuse, which ignores that its own later reply is
-   * rejected.
-   */
-  private void interrupt(long unique) {
-    long reply = NativeMemory.allocate(OUT_HEADER_BYTES);
-    NativeMemory.putInt(reply, OUT_HEADER_BYTES);
-    NativeMemory.putInt(reply + 4, -ErrorCode.EINTR.code());
-    NativeMemory.putLong(reply + 8, unique);
-    LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
-    NativeMemory.free(reply);
-  }
-
-  /** See {@link io.curvefs.client.mount.MountProcess#leaveWorkingDirectory}. */
-  public void leaveWorkingDirectory() {
-    LibC.INSTANCE.chdir("/");
   }
 
   /**

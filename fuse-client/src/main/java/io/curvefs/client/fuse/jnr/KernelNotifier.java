@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeThreads;
 import java.nio.ByteBuffer;
@@ -24,7 +25,10 @@ final class KernelNotifier {
   private static final int INVAL_ENTRY = 3;
   private static final int RESEND = 7;
 
-  /** struct fuse_out_header: length, the notification's code, and 0 as the request id. */
+  /**
+   * struct fuse_out_header: length, a notification's code or a reply's error, and the request id,
+   * which is 0 in a notification.
+   */
   private static final int HEADER_BYTES = 16;
 
   private final FuseConnection connection;
@@ -38,14 +42,14 @@ final class KernelNotifier {
   }
 
   private void runIsolated(Runnable work) {
-    write(-1, message(RESEND, 0)); // loads the classes that sending needs
+    write(-1, message(RESEND, 0, 0)); // loads the classes that sending needs
     NativeThreads.keepOnlyDescriptor(connection.notificationDescriptor());
     work.run();
   }
 
   /** Has the kernel queue all requests again that were read but not answered. */
   static void resend(int descriptor) {
-    write(descriptor, message(RESEND, 0));
+    write(descriptor, message(RESEND, 0, 0));
   }
 
   /** Invalidates the cached attributes of an inode, including its length. Does not block. */
@@ -64,24 +68,32 @@ final class KernelNotifier {
   /** Invalidates a directory entry. Waits for the kernel's lock of the directory. */
   void invalidateEntry(long kernelParent, ByteString name) {
     writeIsolated(
-        message(INVAL_ENTRY, 2 * Long.BYTES + name.size() + 1)
+        message(INVAL_ENTRY, 0, 2 * Long.BYTES + name.size() + 1)
             .putLong(kernelParent)
             .putInt(name.size())
             .putInt(0)
             .put(name.asReadOnlyByteBuffer()));
   }
 
-  private static ByteBuffer inodeMessage(long kernelInode, long offset) {
-    return message(INVAL_INODE, 3 * Long.BYTES).putLong(kernelInode).putLong(offset);
+  /**
+   * Fails a request with EINTR, bypassing libfuse, which ignores that its own later reply is
+   * rejected.
+   */
+  void interrupt(long requestId) {
+    write(connection.descriptor(), message(-ErrorCode.EINTR.code(), requestId, 0));
   }
 
-  private static ByteBuffer message(int code, int bodyBytes) {
+  private static ByteBuffer inodeMessage(long kernelInode, long offset) {
+    return message(INVAL_INODE, 0, 3 * Long.BYTES).putLong(kernelInode).putLong(offset);
+  }
+
+  private static ByteBuffer message(int code, long requestId, int bodyBytes) {
     int bytes = HEADER_BYTES + bodyBytes;
     return ByteBuffer.allocate(bytes)
         .order(ByteOrder.nativeOrder())
         .putInt(bytes)
         .putInt(code)
-        .putLong(0);
+        .putLong(requestId);
   }
 
   private void writeIsolated(ByteBuffer message) {

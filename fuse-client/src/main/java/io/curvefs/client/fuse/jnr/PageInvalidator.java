@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.vfs.StalePageListener;
 import io.curvefs.id.InodeId;
 import java.util.LinkedHashSet;
@@ -22,7 +23,6 @@ final class PageInvalidator implements StalePageListener, AutoCloseable {
   private static final long WAIT_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   private final LongConsumer dropPages;
-  private final Thread thread;
 
   @GuardedBy("this")
   private final Set<InodeId> waiting = new LinkedHashSet<>();
@@ -40,9 +40,7 @@ final class PageInvalidator implements StalePageListener, AutoCloseable {
    */
   PageInvalidator(LongConsumer dropPages) {
     this.dropPages = dropPages;
-    this.thread = new Thread(this::work, "fuse-invalidate");
-    thread.setDaemon(true);
-    thread.start();
+    AbandonableCallRunner.daemon("fuse-invalidate", this::work).start();
   }
 
   @Override

@@ -1,6 +1,5 @@
 package io.curvefs.client.fuse.jnr;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -201,10 +200,9 @@ final class PassthroughFiles {
     return registered >= 0 ? registered : -Errno.last();
   }
 
-  @CanIgnoreReturnValue
-  private int unregister(int registered) {
+  private void unregister(int registered) {
     long number = scratch.get();
     NativeMemory.putInt(number, registered);
-    return LibC.INSTANCE.ioctl(device, UNREGISTER, number);
+    LibC.INSTANCE.ioctl(device, UNREGISTER, number);
   }
 }
