@@ -33,17 +33,7 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
   static CloneTemplate of(
       ByteString name, InodeContents source, TreeCaller caller, int defaultGroup) {
     Inode original = source.getInode();
-    Inode.Builder inode =
-        Inode.newBuilder()
-            .setType(original.getType())
-            .setMode(original.getMode())
-            .setUid(original.getUid())
-            .setGid(original.getGid())
-            .setLength(original.getLength())
-            .setAtime(original.getAtime())
-            .setMtime(original.getMtime())
-            .setRdev(original.getRdev())
-            .setSymlinkTarget(original.getSymlinkTarget());
+    Inode.Builder inode = CopyRules.copiedFields(original);
     boolean ownerLost = caller.restrict(inode, defaultGroup);
     int lost = 0;
     if (original.hasExtras()) {

@@ -40,8 +40,11 @@ final class CopyContext {
   final NamespaceClient namespace;
   final Vfs vfs;
 
+  /** For the job's own thread only. */
+  final TaskGroup workers;
+
   private final TreeCaller caller;
-  private final TaskGroup workers;
+
   private final InodeBitmap copied = new InodeBitmap();
 
   CopyContext(TreeJobContext job, TreeServices mount) {
@@ -50,11 +53,6 @@ final class CopyContext {
     this.vfs = mount.vfs();
     this.caller = job.caller();
     this.workers = job.newGroup();
-  }
-
-  /** For the job's own thread only. */
-  TaskGroup workers() {
-    return workers;
   }
 
   /**
@@ -166,17 +164,7 @@ final class CopyContext {
 
   /** Returns the attributes of a new inode, reduced to what the caller may set. */
   Inode restricted(Inode source, CopyDirectory parent) throws ErrorCodeException {
-    Inode.Builder inode =
-        Inode.newBuilder()
-            .setType(source.getType())
-            .setMode(source.getMode() & 07777)
-            .setUid(source.getUid())
-            .setGid(source.getGid())
-            .setLength(source.getLength())
-            .setAtime(source.getAtime())
-            .setMtime(source.getMtime())
-            .setRdev(source.getRdev())
-            .setSymlinkTarget(source.getSymlinkTarget());
+    Inode.Builder inode = CopyRules.copiedFields(source).setMode(source.getMode() & 07777);
     if (caller.restrict(inode, caller.groupIn(parent.attributes()))) {
       job.count(CopyJob.OWNERS_LOST, 1);
     }

@@ -90,7 +90,7 @@ final class CopyDestination {
           ErrorCode.ENOTDIR,
           "'%s' in the destination is %s"
               .formatted(
-                  FileNameCodec.of(path.toByteArray()),
+                  FileNameCodec.of(path),
                   existing.type() == FileType.SYMLINK
                       ? "a symbolic link, which is not followed"
                       : "not a directory"));
@@ -180,9 +180,9 @@ final class CopyDestination {
       batches.submit(directory);
     }
     for (CopyDirectory directory : closing) {
-      copy.workers().run(() -> close(directory));
+      copy.workers.run(() -> close(directory));
     }
-    copy.workers().join();
+    copy.workers.join();
   }
 
   private void close(CopyDirectory directory) throws IOException {

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * do, in their order; uploads and commits run in parallel behind it. A file gets its name only when
  * it is complete. Paths are resolved by inode and never through a symbolic link. Single use.
  */
-public final class CopyJob implements TreeJob {
+public final class CopyJob {
   // The names of the job's counts.
   public static final String FILES = "files";
   public static final String BYTES = "bytes";
@@ -32,183 +32,170 @@ public final class CopyJob implements TreeJob {
   /** The file data read so far, including that of files which are not complete yet. */
   public static final String BYTES_READ = "bytes_read";
 
-  private final TreeServices mount;
+  private final TreeJobContext job;
   private final CopyTree request;
+  private final @Nullable SliceUploader uploader;
+  private final CopyStreamReader input;
+  private final CopyContext copy;
+  private final CopyBatcher batches;
+  private final CopyFileWriter writer;
+  private final CopyDestination destination;
 
-  CopyJob(TreeServices mount, CopyTree request) {
-    this.mount = mount;
+  CopyJob(TreeJobContext job, TreeServices mount, CopyTree request) {
+    this.job = job;
     this.request = request;
+    uploader = mount.vfs().trees().sliceUploader();
+    input = new CopyStreamReader(job.input(), bytes -> job.count(BYTES_READ, bytes));
+    copy = new CopyContext(job, mount);
+    batches = new CopyBatcher(copy, uploader);
+    writer = new CopyFileWriter(copy);
+    destination = new CopyDestination(copy, request, batches);
   }
 
-  @Override
-  public void run(TreeJobContext job) throws IOException {
-    new CopyRun(job).run();
+  void run() throws IOException {
+    try {
+      for (CopyEntry entry = input.next(); entry != null; entry = input.next()) {
+        job.checkCancelled();
+        try {
+          copy(entry);
+        } catch (CopyStreamReader.AbortedFileException e) {
+          // the command reports why
+        } catch (ErrorCodeException e) {
+          copy.skipOrFail(entry.getPath(), e);
+        }
+        batches.submitDue();
+        destination.trim();
+      }
+      destination.finish();
+    } catch (EOFException e) {
+      job.fail(new ErrorCodeException(ErrorCode.EINTR, "the input ends within an entry"));
+    } catch (IOException | RuntimeException e) {
+      job.fail(e); // now, so that the workers stop
+    } finally {
+      batches.discardUnsubmitted();
+      copy.workers.join();
+    }
   }
 
-  private final class CopyRun {
-    private final TreeJobContext job;
-    private final CopyStreamReader input;
-    private final CopyContext copy;
-    private final CopyBatcher batches;
-    private final CopyFileWriter writer;
-    private final CopyDestination destination;
-    private final @Nullable SliceUploader uploader = mount.vfs().trees().sliceUploader();
-
-    CopyRun(TreeJobContext job) {
-      this.job = job;
-      input = new CopyStreamReader(job.input(), bytes -> job.count(BYTES_READ, bytes));
-      copy = new CopyContext(job, mount);
-      batches = new CopyBatcher(copy, uploader);
-      writer = new CopyFileWriter(copy);
-      destination = new CopyDestination(copy, request, batches);
+  private void copy(CopyEntry entry) throws IOException {
+    if (!entry.getProblem().isEmpty()) {
+      job.skip(entry.getPath(), ErrorCode.EIO, entry.getProblem());
+      return;
     }
-
-    void run() throws IOException {
-      try {
-        for (CopyEntry entry = input.next(); entry != null; entry = input.next()) {
-          job.checkCancelled();
-          try {
-            copy(entry);
-          } catch (CopyStreamReader.AbortedFileException e) {
-            // the command reports why
-          } catch (ErrorCodeException e) {
-            copy.skipOrFail(entry.getPath(), e);
-          }
-          batches.submitDue();
-          destination.trim();
-        }
-        destination.finish();
-      } catch (EOFException e) {
-        job.fail(new ErrorCodeException(ErrorCode.EINTR, "the input ends within an entry"));
-      } catch (IOException | RuntimeException e) {
-        job.fail(e); // now, so that the workers stop
-      } finally {
-        batches.discardUnsubmitted();
-        copy.workers().join();
-      }
+    List<ByteString> names = CopyRules.names(entry.getPath());
+    CopyRules.requireValid(entry.getInode());
+    FileType type = entry.getInode().getType();
+    if (type == FileType.DIRECTORY) {
+      destination.copyDirectory(names, entry.getInode());
+      return;
     }
-
-    private void copy(CopyEntry entry) throws IOException {
-      if (!entry.getProblem().isEmpty()) {
-        job.skip(entry.getPath(), ErrorCode.EIO, entry.getProblem());
-        return;
-      }
-      List<ByteString> names = CopyRules.names(entry.getPath());
-      CopyRules.requireValid(entry.getInode());
-      FileType type = entry.getInode().getType();
-      if (type == FileType.DIRECTORY) {
-        destination.copyDirectory(names, entry.getInode());
-        return;
-      }
-      if (names.isEmpty()) {
-        throw new ErrorCodeException(ErrorCode.EINVAL, "the entry has no name");
-      }
-      if ((type == FileType.CHARACTER_DEVICE || type == FileType.BLOCK_DEVICE)
-          && !job.caller().mayMakeDevices()) {
-        throw new ErrorCodeException(ErrorCode.EPERM, "only root may create devices");
-      }
-      CopyDirectory parent = destination.open(names.subList(0, names.size() - 1), true);
-      ByteString name = names.get(names.size() - 1);
-      batches.await(parent, name);
-      if (entry.hasHardLink()) {
-        link(parent, name, entry.getHardLink());
-      } else {
-        copyFile(parent, name, entry);
-      }
+    if (names.isEmpty()) {
+      throw new ErrorCodeException(ErrorCode.EINVAL, "the entry has no name");
     }
-
-    private void copyFile(CopyDirectory parent, ByteString name, CopyEntry entry)
-        throws IOException {
-      boolean hasData = CopyStreamWriter.hasData(entry);
-      boolean isLarge = entry.getInode().getLength() > ChunkLayout.CHUNK_BYTES;
-      boolean isBatched = !hasData || (uploader != null && !entry.getSparse() && !isLarge);
-      // In an empty directory, only a repeated entry finds its name taken, and its batch handles
-      // that.
-      Attributes existing = isBatched && parent.wasEmpty() ? null : copy.find(parent, name);
-      if (existing != null && keep(parent, entry, existing)) {
-        return;
-      }
-      if (entry.getUnchanged()) {
-        throw new ErrorCodeException(ErrorCode.EBUSY, "the destination changed during the copy");
-      }
-      copy.requireWritable(parent, existing);
-      Inode inode = copy.restricted(entry.getInode(), parent);
-      parent.isModified = true;
-      if (isBatched) {
-        batches.add(parent, name, inode, input);
-      } else {
-        if (isLarge) {
-          batches.submitAll(); // they would otherwise wait until this file is read
-        }
-        writer.write(parent, name, inode, existing != null, input);
-      }
+    if ((type == FileType.CHARACTER_DEVICE || type == FileType.BLOCK_DEVICE)
+        && !job.caller().mayMakeDevices()) {
+      throw new ErrorCodeException(ErrorCode.EPERM, "only root may create devices");
     }
+    CopyDirectory parent = destination.open(names.subList(0, names.size() - 1), true);
+    ByteString name = names.get(names.size() - 1);
+    batches.await(parent, name);
+    if (entry.hasHardLink()) {
+      link(parent, name, entry.getHardLink());
+    } else {
+      copyFile(parent, name, entry);
+    }
+  }
 
-    /** Keeps an existing inode if it is identical, and returns whether it was. */
-    private boolean keep(CopyDirectory parent, CopyEntry entry, Attributes existing)
-        throws IOException {
-      // An archive may have two versions of a file with the same size and time.
-      if (request.getOverwrite() || (copy.isCopied(existing.id()) && !entry.getUnchanged())) {
-        return false;
+  private void copyFile(CopyDirectory parent, ByteString name, CopyEntry entry) throws IOException {
+    boolean hasData = CopyStreamWriter.hasData(entry);
+    boolean isLarge = entry.getInode().getLength() > ChunkLayout.CHUNK_BYTES;
+    boolean isBatched = !hasData || (uploader != null && !entry.getSparse() && !isLarge);
+    // In an empty directory, only a repeated entry finds its name taken, and its batch handles
+    // that.
+    Attributes existing = isBatched && parent.wasEmpty() ? null : copy.find(parent, name);
+    if (existing != null && keep(parent, entry, existing)) {
+      return;
+    }
+    if (entry.getUnchanged()) {
+      throw new ErrorCodeException(ErrorCode.EBUSY, "the destination changed during the copy");
+    }
+    copy.requireWritable(parent, existing);
+    Inode inode = copy.restricted(entry.getInode(), parent);
+    parent.isModified = true;
+    if (isBatched) {
+      batches.add(parent, name, inode, input);
+    } else {
+      if (isLarge) {
+        batches.submitAll(); // they would otherwise wait until this file is read
       }
-      Inode present = CopyContext.inode(existing);
-      Inode.Builder wanted = entry.getInode().toBuilder();
-      if (!CopyRules.hasSamePermissions(entry.getInode(), present)) {
-        job.caller().restrict(wanted, job.caller().groupIn(parent.attributes()));
-      }
-      if (!CopyRules.isUnchanged(wanted.build(), present)) {
-        return false;
-      }
-      copy.setPermissions(existing, wanted.build());
-      copy.markCopied(existing.id());
+      writer.write(parent, name, inode, existing != null, input);
+    }
+  }
+
+  /** Keeps an existing inode if it is identical, and returns whether it was. */
+  private boolean keep(CopyDirectory parent, CopyEntry entry, Attributes existing)
+      throws IOException {
+    // An archive may have two versions of a file with the same size and time.
+    if (request.getOverwrite() || (copy.isCopied(existing.id()) && !entry.getUnchanged())) {
+      return false;
+    }
+    Inode present = CopyContext.inode(existing);
+    Inode.Builder wanted = entry.getInode().toBuilder();
+    if (!CopyRules.hasSamePermissions(entry.getInode(), present)) {
+      job.caller().restrict(wanted, job.caller().groupIn(parent.attributes()));
+    }
+    if (!CopyRules.isUnchanged(wanted.build(), present)) {
+      return false;
+    }
+    copy.setPermissions(existing, wanted.build());
+    copy.markCopied(existing.id());
+    job.count(UNCHANGED, 1);
+    return true;
+  }
+
+  private void link(CopyDirectory parent, ByteString name, ByteString targetPath)
+      throws IOException {
+    Attributes target = findCopied(targetPath);
+    Attributes existing = copy.find(parent, name);
+    if (existing != null && existing.id().equals(target.id())) {
       job.count(UNCHANGED, 1);
-      return true;
+      return;
     }
+    if (!job.caller().owns(target.uid())) { // as with fs.protected_hardlinks
+      throw new ErrorCodeException(ErrorCode.EPERM);
+    }
+    copy.requireWritable(parent, existing);
+    parent.isModified = true;
+    if (existing != null) {
+      copy.unlink(parent, name, existing);
+    }
+    copy.vfs.renames().link(target.id(), parent.id, name);
+    copy.vfs.trees().invalidateKernelAttributes(target.id());
+    copy.added(parent, List.of(name));
+    job.count(OTHERS, 1);
+  }
 
-    private void link(CopyDirectory parent, ByteString name, ByteString targetPath)
-        throws IOException {
-      Attributes target = findCopied(targetPath);
-      Attributes existing = copy.find(parent, name);
-      if (existing != null && existing.id().equals(target.id())) {
-        job.count(UNCHANGED, 1);
-        return;
-      }
-      if (!job.caller().owns(target.uid())) { // as with fs.protected_hardlinks
-        throw new ErrorCodeException(ErrorCode.EPERM);
-      }
-      copy.requireWritable(parent, existing);
-      parent.isModified = true;
-      if (existing != null) {
-        copy.unlink(parent, name, existing);
-      }
-      mount.vfs().renames().link(target.id(), parent.id, name);
-      mount.vfs().trees().invalidateKernelAttributes(target.id());
-      copy.added(parent, List.of(name));
-      job.count(OTHERS, 1);
-    }
-
-    /** Returns the target of a hard link, which must be an earlier entry of this copy. */
-    private Attributes findCopied(ByteString path) throws IOException {
-      String cause = "";
-      try {
-        List<ByteString> names = CopyRules.names(path);
-        if (!names.isEmpty()) {
-          CopyDirectory parent = destination.open(names.subList(0, names.size() - 1), false);
-          ByteString name = names.get(names.size() - 1);
-          batches.await(parent, name);
-          Attributes target = copy.find(parent, name);
-          if (target != null && !target.isDirectory() && copy.isCopied(target.id())) {
-            return target;
-          }
+  /** Returns the target of a hard link, which must be an earlier entry of this copy. */
+  private Attributes findCopied(ByteString path) throws IOException {
+    String cause = "";
+    try {
+      List<ByteString> names = CopyRules.names(path);
+      if (!names.isEmpty()) {
+        CopyDirectory parent = destination.open(names.subList(0, names.size() - 1), false);
+        ByteString name = names.get(names.size() - 1);
+        batches.await(parent, name);
+        Attributes target = copy.find(parent, name);
+        if (target != null && !target.isDirectory() && copy.isCopied(target.id())) {
+          return target;
         }
-      } catch (ErrorCodeException e) {
-        if (!CopyContext.concernsOneEntry(e) && e.errorCode() != ErrorCode.ENOENT) {
-          throw e;
-        }
-        cause = ": " + e.getMessage();
       }
-      throw new ErrorCodeException(
-          ErrorCode.EINVAL, "the target of the hard link is not a copied file" + cause);
+    } catch (ErrorCodeException e) {
+      if (!CopyContext.concernsOneEntry(e) && e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      cause = ": " + e.getMessage();
     }
+    throw new ErrorCodeException(
+        ErrorCode.EINVAL, "the target of the hard link is not a copied file" + cause);
   }
 }

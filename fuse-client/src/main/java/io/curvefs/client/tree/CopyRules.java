@@ -90,6 +90,20 @@ public final class CopyRules {
         && (existing.getNlink() == 1 || hasSamePermissions(source, existing));
   }
 
+  /** Returns the fields that a copy or a clone takes from its source. */
+  static Inode.Builder copiedFields(Inode source) {
+    return Inode.newBuilder()
+        .setType(source.getType())
+        .setMode(source.getMode())
+        .setUid(source.getUid())
+        .setGid(source.getGid())
+        .setLength(source.getLength())
+        .setAtime(source.getAtime())
+        .setMtime(source.getMtime())
+        .setRdev(source.getRdev())
+        .setSymlinkTarget(source.getSymlinkTarget());
+  }
+
   static boolean hasSamePermissions(Inode one, Inode other) {
     return one.getMode() == other.getMode()
         && one.getUid() == other.getUid()

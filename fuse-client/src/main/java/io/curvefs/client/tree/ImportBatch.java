@@ -167,7 +167,7 @@ final class ImportBatch {
       limit = 2 * (found.size() - before) + 16; // small if the names are far apart
     }
     Map<ByteString, Inode> inodes = new HashMap<>();
-    for (NamedInode entry : context.withInodes(found)) {
+    for (NamedInode entry : RemoveJob.withInodes(context.namespace.remover(), found)) {
       if (!context.wouldRemove.contains(entry.inode().getId())) {
         inodes.put(entry.name(), entry.inode());
       }

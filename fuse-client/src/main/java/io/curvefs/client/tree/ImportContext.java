@@ -7,8 +7,6 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
 import io.curvefs.proto.Inode;
@@ -51,28 +49,6 @@ final class ImportContext {
   boolean isImportOf(Inode file, String path) {
     return ImportedFiles.isImportOf(
         file, source.getStore().getBucket(), request.getPrefix() + path);
-  }
-
-  /** Adds their inodes to listed entries, and leaves out those that no longer exist. */
-  List<NamedInode> withInodes(List<DirectoryEntry> entries) throws IOException {
-    List<InodeId> elsewhere = new ArrayList<>();
-    for (DirectoryEntry entry : entries) {
-      if (entry.getInode().isEmpty()) {
-        elsewhere.add(new InodeId(entry.getDentry().getChild()));
-      }
-    }
-    Map<Long, Inode> fetched = namespace.remover().inodes(elsewhere);
-    List<NamedInode> found = new ArrayList<>();
-    for (DirectoryEntry entry : entries) {
-      Inode inode =
-          entry.getInode().isEmpty()
-              ? fetched.get(entry.getDentry().getChild())
-              : Inode.parseFrom(entry.getInode());
-      if (inode != null) {
-        found.add(new NamedInode(entry.getName(), inode));
-      }
-    }
-    return found;
   }
 
   /** Reads files again, after committing what this mount has written to them. */

@@ -102,7 +102,7 @@ final class ImportSweep {
   private int removeFiles(Attributes directory, String prefix, List<DirectoryEntry> unlisted)
       throws IOException {
     List<NamedInode> gone = new ArrayList<>();
-    for (NamedInode file : context.withInodes(unlisted)) {
+    for (NamedInode file : RemoveJob.withInodes(context.namespace.remover(), unlisted)) {
       String path = prefix + file.name().toStringUtf8();
       if (context.isImportOf(file.inode(), path) && filter.accepts(path) && !isMountPoint(path)) {
         gone.add(file);

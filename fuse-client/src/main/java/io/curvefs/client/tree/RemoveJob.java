@@ -292,27 +292,33 @@ public final class RemoveJob implements TreeJob {
    */
   private void removeFiles(TreeJobContext job, Directory directory, List<DirectoryEntry> files)
       throws IOException {
-    List<NamedInode> local = new ArrayList<>();
-    List<DirectoryEntry> remote = new ArrayList<>();
-    for (DirectoryEntry file : files) {
-      if (file.getInode().isEmpty()) {
-        remote.add(file);
-      } else {
-        local.add(new NamedInode(file.getName(), Inode.parseFrom(file.getInode())));
+    List<DirectoryEntry> local = files.stream().filter(file -> !file.getInode().isEmpty()).toList();
+    List<DirectoryEntry> remote = files.stream().filter(file -> file.getInode().isEmpty()).toList();
+    remove(job, directory, withInodes(remover, local));
+    remove(job, directory, withInodes(remover, remote));
+  }
+
+  /** Adds their inodes to listed entries, and leaves out those that no longer exist. */
+  static List<NamedInode> withInodes(BatchRemover remover, List<DirectoryEntry> entries)
+      throws IOException {
+    List<InodeId> elsewhere = new ArrayList<>();
+    for (DirectoryEntry entry : entries) {
+      if (entry.getInode().isEmpty()) {
+        elsewhere.add(new InodeId(entry.getDentry().getChild()));
       }
     }
-    remove(job, directory, local);
-    Map<Long, Inode> inodes =
-        remover.inodes(
-            remote.stream().map(file -> new InodeId(file.getDentry().getChild())).toList());
+    Map<Long, Inode> fetched = remover.inodes(elsewhere);
     List<NamedInode> found = new ArrayList<>();
-    for (DirectoryEntry file : remote) {
-      Inode inode = inodes.get(file.getDentry().getChild());
+    for (DirectoryEntry entry : entries) {
+      Inode inode =
+          entry.getInode().isEmpty()
+              ? fetched.get(entry.getDentry().getChild())
+              : Inode.parseFrom(entry.getInode());
       if (inode != null) {
-        found.add(new NamedInode(file.getName(), inode));
+        found.add(new NamedInode(entry.getName(), inode));
       }
     }
-    remove(job, directory, found);
+    return found;
   }
 
   /** Ends a page of a directory, and removes each directory up the tree that this completes. */

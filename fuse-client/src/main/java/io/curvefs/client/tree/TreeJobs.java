@@ -158,7 +158,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
-      case COPY -> new CopyJob(mount, request.getCopy());
+      case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
