@@ -6,7 +6,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Makes one file's sealed blocks durable, and eventually commits them. {@link BlockUploader} writes
@@ -55,9 +54,6 @@ public interface BlockSink {
 
   /** Starts a background commit if one is due. */
   void scheduleCommitIfDue();
-
-  /** Returns the effect of uncommitted writes on the attributes; null if there are none. */
-  UncommittedFileWrites.@Nullable UncommittedChanges uncommitted() throws ErrorCodeException;
 
   /** See {@link FileIo#attachToCommit}. */
   boolean attachToCommit(SetAttributes.Builder set);

@@ -123,7 +123,7 @@ public final class BlockUploader implements BlockSink {
       log.warn(
           "inode {}: an upload failed and is retried while the file is open: {}",
           inode,
-          String.valueOf(failure.getMessage()));
+          failure.getMessage());
     }
     store
         .buffer()
@@ -409,11 +409,6 @@ public final class BlockUploader implements BlockSink {
   }
 
   // ---- other changes, ordered with the writes ----
-
-  @Override
-  public UncommittedFileWrites.@Nullable UncommittedChanges uncommitted() {
-    return state.uncommitted();
-  }
 
   @Override
   public boolean attachToCommit(SetAttributes.Builder set) {

@@ -249,7 +249,8 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException {
-    UncommittedFileWrites.UncommittedChanges uncommitted = uploader.uncommitted();
+    uploader.awaitRecovered();
+    UncommittedFileWrites.UncommittedChanges uncommitted = written.uncommitted();
     Attributes attributes = committed.get();
     return uncommitted == null
         ? attributes

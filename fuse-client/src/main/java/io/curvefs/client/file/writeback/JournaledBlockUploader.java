@@ -125,7 +125,8 @@ final class JournaledBlockUploader
   /** Appends the block to the journal, if the journal accepts it. */
   @GuardedBy("state")
   private void stage(PendingBlock block, DirtyBlock window) {
-    BlockJournalState.of(block).writer = journal.writerId();
+    BlockJournalState entry = BlockJournalState.of(block);
+    entry.writer = journal.writerId();
     OptionalLong sequence =
         staged.mayAppendToJournal()
             ? journal.append(
@@ -140,9 +141,9 @@ final class JournaledBlockUploader
                 window.content(),
                 failure -> journaled(block, failure))
             : OptionalLong.empty();
-    BlockJournalState.of(block).mark = sequence.orElse(journal.lastAccepted());
+    entry.mark = sequence.orElse(journal.lastAccepted());
     if (sequence.isPresent()) {
-      BlockJournalState.of(block).sequence = sequence.getAsLong();
+      entry.sequence = sequence.getAsLong();
       store.buffer().sending(window.pages().size());
     }
   }
@@ -154,18 +155,19 @@ final class JournaledBlockUploader
     boolean fromMemory;
     boolean first;
     synchronized (state) {
+      BlockJournalState entry = BlockJournalState.of(block);
       window = block.requireWindow();
       wanted = state.pending.contains(block);
-      first = staged.hasNoneBefore(BlockJournalState.of(block).sequence);
-      fromMemory = failure != null && wanted && !BlockJournalState.of(block).dispatched;
+      first = staged.hasNoneBefore(entry.sequence);
+      fromMemory = failure != null && wanted && !entry.dispatched;
       if (failure == null || !wanted) {
         block.window = null;
       }
       if (failure == null) {
-        BlockJournalState.of(block).durable = true;
+        entry.durable = true;
       } else {
-        BlockJournalState.of(block).sequence = 0; // fall back to uploading from memory
-        BlockJournalState.of(block).dispatched |= fromMemory;
+        entry.sequence = 0; // fall back to uploading from memory
+        entry.dispatched |= fromMemory;
       }
       state.generation++;
       state.notifyAll();
@@ -437,10 +439,7 @@ final class JournaledBlockUploader
     }
   }
 
-  /**
-   * Returns null: journaled blocks may be committed late, so attribute changes are never attached
-   * to them.
-   */
+  /** Journaled blocks may be committed late, so attribute changes are never attached to them. */
   @Override
   public boolean defersCommits() {
     return true;
@@ -526,16 +525,6 @@ final class JournaledBlockUploader
       recovering = true;
       staged.close();
     }
-  }
-
-  /**
-   * Returns the uncommitted state, after waiting until an earlier mount's blocks are reconciled.
-   */
-  @Override
-  public UncommittedFileWrites.@Nullable UncommittedChanges uncommitted()
-      throws ErrorCodeException {
-    awaitRecovered();
-    return bucket.uncommitted();
   }
 
   @Override

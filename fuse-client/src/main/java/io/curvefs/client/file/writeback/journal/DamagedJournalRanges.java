@@ -64,7 +64,7 @@ final class DamagedJournalRanges {
       notes.putAll(found);
       before.stream().filter(name -> !found.containsKey(name)).forEach(notes::remove);
     } catch (IOException e) {
-      log.warn("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
+      log.warn("write-back journal {}: {}", store.name(), e.getMessage());
     }
   }
 
@@ -143,7 +143,7 @@ final class DamagedJournalRanges {
           from,
           to,
           String.format(Locale.ROOT, "%016x", segment),
-          String.valueOf(e.getMessage()));
+          e.getMessage());
     }
   }
 

@@ -359,7 +359,7 @@ final class JournalAppender {
       log.error(
           "write-back journal {} cannot be written; writes go through to the object store: {}",
           name,
-          String.valueOf(failure.getMessage()));
+          failure.getMessage());
     }
     failing = true;
     List<QueuedRecord> lost = new ArrayList<>();

@@ -136,7 +136,7 @@ final class JournalRecovery {
           "write-back journal {}: its disk is failing; its data is not durable until it is"
               + " uploaded: {}",
           store.name(),
-          String.valueOf(e.getMessage()));
+          e.getMessage());
     }
   }
 

@@ -133,9 +133,8 @@ final class JournalSegmentLog {
     List<ByteBuffer> all = new ArrayList<>(content.size() + 1);
     all.add(frame);
     content.forEach(part -> all.add(part.duplicate()));
-    long bytes = all.stream().mapToLong(ByteBuffer::remaining).sum();
     requireActive().append(all);
-    end += bytes;
+    end = contentAt + contentBytes;
     return contentAt;
   }
 
@@ -168,7 +167,7 @@ final class JournalSegmentLog {
     try {
       append(0, record, List.of(), JournalFormat.checksum(List.of()));
     } catch (IOException e) {
-      log.debug("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
+      log.debug("write-back journal {}: {}", store.name(), e.getMessage());
       repair();
     }
   }
@@ -235,7 +234,7 @@ final class JournalSegmentLog {
       log.error(
           "write-back journal {} is out of service until the next mount: {}",
           store.name(),
-          String.valueOf(e.getMessage()));
+          e.getMessage());
       return false;
     }
   }
@@ -256,7 +255,7 @@ final class JournalSegmentLog {
         drop(oldest);
       }
     } catch (IOException e) {
-      log.warn("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
+      log.warn("write-back journal {}: {}", store.name(), e.getMessage());
     }
   }
 
@@ -295,7 +294,7 @@ final class JournalSegmentLog {
       try {
         segment.close();
       } catch (IOException e) {
-        log.warn("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
+        log.warn("write-back journal {}: {}", store.name(), e.getMessage());
       }
     }
   }
