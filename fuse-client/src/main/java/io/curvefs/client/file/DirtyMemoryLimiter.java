@@ -27,8 +27,6 @@ import org.slf4j.LoggerFactory;
 public final class DirtyMemoryLimiter {
   private static final Logger log = LoggerFactory.getLogger(DirtyMemoryLimiter.class);
 
-  private static final Duration STALL_TIMEOUT = Duration.ofSeconds(200);
-
   /** Sealed data that may always be in flight or queued, however small the upload window. */
   private static final long SENDING_BYTES_MIN = 96L << 20;
 
@@ -82,17 +80,7 @@ public final class DirtyMemoryLimiter {
   }
 
   /**
-   * Creates a buffer with the default stall timeout.
-   *
    * @param bytesMax how much of the pool writes may use
-   */
-  public DirtyMemoryLimiter(PagePool pool, long bytesMax) {
-    this(pool, bytesMax, STALL_TIMEOUT);
-  }
-
-  /**
-   * Creates a buffer.
-   *
    * @param stallTimeout the time without progress after which waits fail; must exceed the longest
    *     time that an upload can take
    */
@@ -133,6 +121,12 @@ public final class DirtyMemoryLimiter {
 
   public PagePool pool() {
     return pool;
+  }
+
+  /** Acquires the pages that a write of this range may need; see {@link #acquire}. */
+  public Deque<BufferPage> acquireFor(long offset, int length) throws IOException {
+    long last = (offset + length - 1) / PagePool.PAGE_BYTES;
+    return acquire((int) (last - offset / PagePool.PAGE_BYTES + 1));
   }
 
   /**

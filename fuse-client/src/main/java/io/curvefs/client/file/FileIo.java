@@ -168,6 +168,12 @@ public interface FileIo {
         "data written to inode " + inode + " was dropped (the log has the cause): open it again");
   }
 
+  /** The error for an operation that concurrent changes of the file have interrupted too often. */
+  static ErrorCodeException keepsChanging(InodeId inode) {
+    return new ErrorCodeException(
+        ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+  }
+
   /** Supplies a file's attributes. */
   @FunctionalInterface
   interface AttributeSource {

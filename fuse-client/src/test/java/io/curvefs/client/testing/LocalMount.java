@@ -220,7 +220,7 @@ public final class LocalMount implements AutoCloseable {
             new ImportedBlockLoader(
                 meta, sources, journal == null ? source : Writeback.source(journal, source)),
             TieredCacheOptions.DEFAULTS);
-    buffer = new DirtyMemoryLimiter(pool, writeBufferBytes);
+    buffer = new DirtyMemoryLimiter(pool, writeBufferBytes, Duration.ofSeconds(200));
     KernelCacheTracker seen = new KernelCacheTracker(1_000);
     data =
         new ObjectFileIoProvider(

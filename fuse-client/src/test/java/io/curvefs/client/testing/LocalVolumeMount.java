@@ -64,7 +64,7 @@ public final class LocalVolumeMount implements AutoCloseable {
         new VolumeFileIoProvider(
             namespace,
             (number, bound) -> faults.apply(volumes.open(number, DEVICE_TIMEOUT)),
-            new DirtyMemoryLimiter(pool, 48 << 20),
+            new DirtyMemoryLimiter(pool, 48 << 20, Duration.ofSeconds(200)),
             WallClock.SYSTEM,
             LocalMount.COMMIT_AGE,
             seen,

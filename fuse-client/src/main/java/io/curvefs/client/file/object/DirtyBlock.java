@@ -23,11 +23,6 @@ public final class DirtyBlock {
   private final @Nullable BufferPage[] pages = new BufferPage[BYTES / PagePool.PAGE_BYTES];
   private final DirtyRanges dirty = new DirtyRanges();
 
-  /** Returns the number of pages that a write of this range may need. */
-  static int pagesTouched(int from, int length) {
-    return (from + length - 1) / PagePool.PAGE_BYTES - from / PagePool.PAGE_BYTES + 1;
-  }
-
   /**
    * Copies data into the block.
    *

@@ -17,9 +17,9 @@ public final class DirtyBlocks {
   /**
    * A copy of dirty data.
    *
-   * @param getOrCreate its offset within the requested range
+   * @param offset its offset within the requested range
    */
-  record DirtyDataCopy(int getOrCreate, ByteBuffer bytes) {}
+  record DirtyDataCopy(int offset, ByteBuffer bytes) {}
 
   public boolean isEmpty() {
     return windows.isEmpty();

@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.lease.LeaseClock;
@@ -70,8 +71,7 @@ public final class FileExtentCache {
         }
       }
       if (attempts == FETCH_ATTEMPTS_MAX) {
-        throw new ErrorCodeException(
-            ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+        throw FileIo.keepsChanging(inode);
       }
       long requestedAt = LeaseClock.nanos();
       ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);

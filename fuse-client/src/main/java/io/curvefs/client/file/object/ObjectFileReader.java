@@ -97,7 +97,7 @@ final class ObjectFileReader {
       }
     }
     for (DirtyBlocks.DirtyDataCopy part : dirty) {
-      dst.put(from + part.getOrCreate(), part.bytes(), 0, part.bytes().capacity());
+      dst.put(from + part.offset(), part.bytes(), 0, part.bytes().capacity());
     }
     synchronized (state) {
       state.active.overlay(offset, dst, from, length);

@@ -55,7 +55,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       int within = (int) (at % DirtyBlock.BYTES);
       int length =
           src.remaining() <= DirtyBlock.BYTES ? src.remaining() : DirtyBlock.BYTES - within;
-      Deque<BufferPage> pages = store.buffer().acquire(DirtyBlock.pagesTouched(within, length));
+      Deque<BufferPage> pages = store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
         due = put(at, src, length, pages, failuresSeen);

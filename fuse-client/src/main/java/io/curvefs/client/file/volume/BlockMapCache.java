@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -13,6 +14,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.VolumeLayout;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -131,7 +133,7 @@ final class BlockMapCache {
       }
       fetch(missing, Math.max(CHUNKS_PER_REQUEST, chunkOf(to - 1) - missing + 1));
     }
-    throw contentionError();
+    throw FileIo.keepsChanging(inode);
   }
 
   @GuardedBy("this")
@@ -166,7 +168,7 @@ final class BlockMapCache {
       }
       fetch(0, CHUNKS_PER_REQUEST);
     }
-    throw contentionError();
+    throw FileIo.keepsChanging(inode);
   }
 
   /**
@@ -182,13 +184,21 @@ final class BlockMapCache {
     return version();
   }
 
-  private ErrorCodeException contentionError() {
-    return new ErrorCodeException(
-        ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
-  }
-
   private static int chunkOf(long block) {
     return (int) (block / CHUNK_BLOCKS);
+  }
+
+  /** Splits runs at chunk boundaries. */
+  static List<BlockRun> splitAtChunks(List<BlockRun> runs) {
+    List<BlockRun> cut = new ArrayList<>();
+    for (BlockRun run : runs) {
+      for (long at = run.fileBlock(); at < run.end(); ) {
+        long end = Math.min(run.end(), (at / CHUNK_BLOCKS + 1) * CHUNK_BLOCKS);
+        cut.add(run.part(at, end));
+        at = end;
+      }
+    }
+    return cut;
   }
 
   @GuardedBy("this")
@@ -284,12 +294,9 @@ final class BlockMapCache {
       dataVersion = after.dataVersion();
       length = after.length();
       confirmedAt = nanoTime.getAsLong();
-      for (BlockRun run : added) {
-        for (int chunk = chunkOf(run.fileBlock()); chunk <= chunkOf(run.end() - 1); chunk++) {
-          if (requestedAt.containsKey(chunk)) {
-            long begin = Math.max(run.fileBlock(), (long) chunk * CHUNK_BLOCKS);
-            runs.put(run.part(begin, Math.min(run.end(), (chunk + 1L) * CHUNK_BLOCKS)));
-          }
+      for (BlockRun run : splitAtChunks(added)) {
+        if (requestedAt.containsKey(chunkOf(run.fileBlock()))) {
+          runs.put(run);
         }
       }
     } else if (after.dataVersion() > dataVersion) {

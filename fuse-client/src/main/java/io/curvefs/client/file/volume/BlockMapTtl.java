@@ -27,6 +27,11 @@ final class BlockMapTtl {
     return Duration.ofNanos(Math.min(quarantineNanos / 4, TRANSFER_NANOS_MAX));
   }
 
+  /** Returns the time after which no block write can still be in flight. */
+  Duration writeInFlightMax() {
+    return transferTimeout().multipliedBy(2);
+  }
+
   /** Whether a reader may use a mapping requested at the given time without refreshing it. */
   boolean isFresh(long requestedAt) {
     return nanoTime.getAsLong() - requestedAt < quarantineNanos / 2;

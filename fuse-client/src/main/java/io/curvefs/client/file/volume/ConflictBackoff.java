@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.FileIo;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -30,8 +31,7 @@ final class ConflictBackoff {
    */
   void onConflict() throws ErrorCodeException {
     if (++conflicts == TRIES_MAX) {
-      throw new ErrorCodeException(
-          ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
+      throw FileIo.keepsChanging(inode);
     }
     try {
       Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(conflicts, PAUSE_MILLIS_MAX)));

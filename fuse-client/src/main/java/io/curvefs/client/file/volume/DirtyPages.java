@@ -42,11 +42,6 @@ final class DirtyPages {
   @SuppressWarnings("ArrayRecordComponent") // never compared
   record CopiedRange(long offset, byte[] bytes) {}
 
-  /** Returns the number of pages that a write of this range may need. */
-  static int pagesTouched(long offset, int length) {
-    return (int) ((offset + length - 1) / PAGE_BYTES - offset / PAGE_BYTES + 1);
-  }
-
   boolean isEmpty() {
     return pages.isEmpty();
   }
@@ -166,17 +161,13 @@ final class DirtyPages {
   /** Splits all pages into batches of consecutive page numbers. */
   List<List<Long>> contiguousBatches(int pagesMax) {
     List<List<Long>> pieces = new ArrayList<>();
-    List<Long> piece = new ArrayList<>();
+    List<Long> piece = null;
     for (long number : pages.keySet()) {
-      boolean continues = !piece.isEmpty() && piece.get(piece.size() - 1) == number - 1;
-      if (!piece.isEmpty() && (!continues || piece.size() == pagesMax)) {
-        pieces.add(piece);
+      if (piece == null || piece.get(piece.size() - 1) != number - 1 || piece.size() == pagesMax) {
         piece = new ArrayList<>();
+        pieces.add(piece);
       }
       piece.add(number);
-    }
-    if (!piece.isEmpty()) {
-      pieces.add(piece);
     }
     return pieces;
   }

@@ -48,18 +48,17 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
   /** See {@link QuarantinePeriod#require}. */
   public static void requireSafeQuarantine(BlockDevice device, FileSystem fileSystem)
       throws IOException {
-    int seconds = fileSystem.getVolumeStorage().getQuarantineSeconds();
     QuarantinePeriod.require(
-        device, Duration.ofSeconds(seconds), quarantineCommand(fileSystem.getName()));
+        device, quarantineOf(fileSystem), quarantineCommand(fileSystem.getName()));
+  }
+
+  static Duration quarantineOf(FileSystem fileSystem) {
+    return Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds());
   }
 
   /** Returns the command that extends the quarantine period; the caller appends the seconds. */
   public static String quarantineCommand(String fileSystem) {
     return "curvefs fs set " + fileSystem + " --quarantine";
-  }
-
-  private List<Volume> all() {
-    return meta.fileSystem().getVolumeStorage().getVolumesList();
   }
 
   public List<Integer> numbers() {
@@ -72,7 +71,9 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
 
   /** Returns the volumes' URIs, without passwords. */
   public List<String> uris() {
-    return all().stream().map(volume -> VolumeUri.redacted(volume.getUri())).toList();
+    return meta.fileSystem().getVolumeStorage().getVolumesList().stream()
+        .map(volume -> VolumeUri.redacted(volume.getUri()))
+        .toList();
   }
 
   private static Optional<Volume> find(FileSystem fileSystem, int number) {

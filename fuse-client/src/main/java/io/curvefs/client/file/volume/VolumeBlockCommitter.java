@@ -20,7 +20,6 @@ import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -158,7 +157,9 @@ final class VolumeBlockCommitter {
           Attributes after = commitOnVersion(base, written, added);
           yielded.all().forEach(run -> unused.add(run.range()));
           if (!unused.isEmpty()) {
-            from.abandon(reserved.get(reserved.size() - 1).part(unused), transferMax());
+            from.abandon(
+                reserved.get(reserved.size() - 1).part(unused),
+                store.freshness().writeInFlightMax());
           }
           boolean wasRestored = restored;
           clear();
@@ -473,7 +474,7 @@ final class VolumeBlockCommitter {
       requireReservationValid();
     }
     Attributes after = null;
-    List<BlockRun> runs = splitAtChunks(added);
+    List<BlockRun> runs = BlockMapCache.splitAtChunks(added);
     int from = 0;
     do {
       int to = Math.min(runs.size(), from + EXTENTS_PER_REQUEST);
@@ -514,20 +515,6 @@ final class VolumeBlockCommitter {
     }
   }
 
-  /** Splits runs at chunk boundaries. */
-  private static List<BlockRun> splitAtChunks(List<BlockRun> runs) {
-    List<BlockRun> cut = new ArrayList<>();
-    for (BlockRun run : runs) {
-      for (long at = run.fileBlock(); at < run.end(); ) {
-        long end =
-            Math.min(run.end(), (at / BlockMapCache.CHUNK_BLOCKS + 1) * BlockMapCache.CHUNK_BLOCKS);
-        cut.add(run.part(at, end));
-        at = end;
-      }
-    }
-    return cut;
-  }
-
   /** Groups runs by chunk for a commit request. No run may cross a chunk boundary. */
   static Collection<ChunkBlocks.Builder> byChunk(List<BlockRun> runs) {
     Map<Integer, ChunkBlocks.Builder> chunks = new TreeMap<>();
@@ -559,16 +546,11 @@ final class VolumeBlockCommitter {
     }
   }
 
-  /** Returns the time after which no block write can still be in flight. */
-  private Duration transferMax() {
-    return store.freshness().transferTimeout().multipliedBy(2);
-  }
-
   /** Abandons the reserved blocks without committing them. */
   void abandon() {
     ReservedBlockPool from = reservedFrom;
     if (from != null) {
-      reserved.forEach(blocks -> from.abandon(blocks, transferMax()));
+      reserved.forEach(blocks -> from.abandon(blocks, store.freshness().writeInFlightMax()));
     }
     clear();
     unflushed = new UnflushedVolumes();

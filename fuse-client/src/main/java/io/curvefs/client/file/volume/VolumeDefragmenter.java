@@ -7,7 +7,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -62,9 +61,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
       throws IOException {
     BlockMapTtl freshness =
         new BlockMapTtl(
-            Duration.ofSeconds(
-                namespace.meta().fileSystem().getVolumeStorage().getQuarantineSeconds()),
-            LeaseClock::nanos);
+            RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()), LeaseClock::nanos);
     VolumeDevices devices =
         new VolumeDevices(
             number -> volumes.open(number, freshness.transferTimeout()), new VolumeMeters());
@@ -104,7 +101,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
         .add(
             new ReservedBlockPool.ReservedRanges(
                 granted.session(), granted.number(), granted.ranges()),
-            freshness.transferTimeout().multipliedBy(2));
+            freshness.writeInFlightMax());
   }
 
   void releaseExpired() {

@@ -108,7 +108,7 @@ final class VolumeFile implements FileIo {
     long at = offset;
     while (src.hasRemaining()) {
       int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
-      Deque<BufferPage> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
+      Deque<BufferPage> spare = store.buffer().acquireFor(at, length);
       try {
         for (long end = at + length; at < end; ) {
           if (spare.isEmpty()) { // a partly filled page was flushed in the meantime

@@ -94,8 +94,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.readAhead = new VolumeReadAheadCache(buffer.pool(), reads, LeaseClock::nanos);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-timer", true));
-    this.quarantine =
-        Duration.ofSeconds(namespace.meta().fileSystem().getVolumeStorage().getQuarantineSeconds());
+    this.quarantine = RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
     BlockMapTtl freshness = new BlockMapTtl(quarantine, LeaseClock::nanos);
     this.devices =

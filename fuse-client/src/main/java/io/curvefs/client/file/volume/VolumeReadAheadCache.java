@@ -137,7 +137,7 @@ final class VolumeReadAheadCache implements AutoCloseable {
     }
     drop(key);
     while (segments.size() >= segmentsMax) {
-      if (segments.isEmpty() || !dropOldest()) {
+      if (!dropOldest()) {
         return null;
       }
     }

@@ -83,7 +83,7 @@ final class VolumeFixture implements AutoCloseable {
         devices,
         pools,
         freshness,
-        new DirtyMemoryLimiter(pages, 48 << 20),
+        new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),
         new Deaf(),
         WallClock.SYSTEM,
         background,

@@ -145,7 +145,8 @@ class StagedUploadsTest {
             Duration.ofSeconds(30),
             JournalUploadQueue.PAUSE_MIN,
             timer);
-    DirtyMemoryLimiter buffer = new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20);
+    DirtyMemoryLimiter buffer =
+        new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20, Duration.ofSeconds(200));
     store =
         new ObjectIoContext(
             null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
