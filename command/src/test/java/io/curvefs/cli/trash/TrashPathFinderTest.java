@@ -360,7 +360,7 @@ class TrashPathFinderTest {
                 .vfs
                 .make(CALLER, home, name("d" + directories++), FileType.DIRECTORY, 0755, 0)
                 .id();
-      } while (other.meta.space().groupOf(away).equals(other.meta.space().groupOf(home)));
+      } while (other.meta.groupOf(away).equals(other.meta.groupOf(home)));
       write(other.vfs, away, "new", content);
       InodeId group = away;
       cluster.inHaste(() -> write(other.vfs, group, "newer", content));

@@ -1,6 +1,5 @@
 package io.curvefs.client.meta;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -39,7 +38,6 @@ public final class BlockReservationClient {
 
   private final AtomicLong closeReportsSeen = new AtomicLong();
   private final MetaClient meta;
-  private final MountRoutingTable routes;
   private final OpenFileTracker openFiles;
   private final SessionKeeper sessions;
   private final MutationSender changes;
@@ -47,36 +45,16 @@ public final class BlockReservationClient {
   /** When a close report was last observed while a volume was full; null if never. */
   private volatile @Nullable Long closesReportedAt;
 
-  BlockReservationClient(
-      MetaClient meta,
-      MountRoutingTable routes,
-      OpenFileTracker openFiles,
-      SessionKeeper sessions) {
+  BlockReservationClient(MetaClient meta, OpenFileTracker openFiles, SessionKeeper sessions) {
     this.meta = meta;
-    this.routes = routes;
     this.openFiles = openFiles;
     this.sessions = sessions;
     this.changes = meta.mutations();
   }
 
-  /** Returns the Raft group that stores an inode and allocates its blocks. */
-  public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
-    return routes.groupOf(inode);
-  }
-
-  /** Returns all Raft groups that allocate blocks. */
-  public List<RaftGroupId> groups() {
-    return List.copyOf(routes.groups());
-  }
-
   /** Whether the session's lease is certain to be valid now. */
   public boolean isCurrent(SessionId session) {
     return sessions.isCurrent(session);
-  }
-
-  /** Whether there is a session whose lease is certain to be valid now. */
-  public boolean hasSession() {
-    return sessions.hasCurrent();
   }
 
   /**
@@ -110,9 +88,15 @@ public final class BlockReservationClient {
    *     {@link #reportCloses}
    */
   public ReserveResult reserve(Reserve.Builder reserve) throws ErrorCodeException {
-    RaftGroupId group = routes.groupOf(new InodeId(reserve.getInode()));
+    RaftGroupId group = meta.groupOf(new InodeId(reserve.getInode()));
     meta.use(group);
-    return reserve(group, reserve);
+    return changes.inSession(
+        session -> {
+          MutateRequest.Builder request = MutateRequest.newBuilder().setReserve(reserve);
+          MutateReply reply = changes.mutate(group, session, request, changes.deadline());
+          return new ReserveResult(
+              session.id, reply.getNumber(), reply.getReservedList(), reply.getScarce());
+        });
   }
 
   /**
@@ -141,17 +125,6 @@ public final class BlockReservationClient {
     return reportedAt != null && System.nanoTime() - reportedAt < CLOSE_PROPAGATION_DELAY.toNanos();
   }
 
-  private ReserveResult reserve(RaftGroupId group, Reserve.Builder reserve)
-      throws ErrorCodeException {
-    return changes.inSession(
-        session -> {
-          MutateReply reply =
-              changes.mutate(group, session, MutateRequest.newBuilder().setReserve(reserve));
-          return new ReserveResult(
-              session.id, reply.getNumber(), reply.getReservedList(), reply.getScarce());
-        });
-  }
-
   /**
    * Returns blocks that a session has reserved, as the end of the session would. Uses a short
    * timeout; {@link #resolveInDoubt} resolves a request that times out.
@@ -167,14 +140,13 @@ public final class BlockReservationClient {
     }
   }
 
-  @CanIgnoreReturnValue
-  private MutateReply returnBlocks(
+  private void returnBlocks(
       RaftGroupId group,
       SessionKeeper.ClientSession session,
       long numberMax,
       List<BlockRange> ranges)
       throws ErrorCodeException {
-    return changes.mutate(
+    changes.mutate(
         group,
         session,
         MutateRequest.newBuilder()

@@ -96,8 +96,7 @@ final class InheritedMutations {
           && !resolved.contains(request)
           && !sessions.hasEnded(request.session())) {
         try {
-          sender.supersede(
-              request.group, request.id, noOp(slot.get(LOCKED_INODE)), sender.deadline());
+          sender.supersede(request.group, request.id, noOp(slot.get(LOCKED_INODE)));
         } catch (ErrorCodeException e) {
           if (!MutationSender.isReplyGone(e)) {
             throw e;
@@ -112,7 +111,7 @@ final class InheritedMutations {
     GroupRequest request = GroupRequest.of(note);
     MutateReply reply;
     try {
-      reply = sender.supersede(request.group, request.id, noOp(0), sender.deadline());
+      reply = sender.supersede(request.group, request.id, noOp(0));
     } catch (ErrorCodeException e) {
       if (MutationSender.isReplyGone(e)) {
         return;

@@ -14,10 +14,12 @@ import org.jspecify.annotations.Nullable;
 /** Acquires and releases the file locks that the metaservers manage for all mounts. Thread-safe. */
 public final class LockClient {
   private final MetaClient meta;
+  private final MutationSender changes;
   private final MetadataCache cache;
 
   LockClient(MetaClient meta, MetadataCache cache) {
     this.meta = meta;
+    this.changes = meta.mutations();
     this.cache = cache;
   }
 
@@ -36,29 +38,27 @@ public final class LockClient {
    * @throws ErrorCodeException EAGAIN if another owner holds a conflicting lock
    */
   public FirstLockResult first(InodeId file, FileLock lock) throws ErrorCodeException {
-    RaftGroupId group = meta.space().groupOf(file);
+    RaftGroupId group = meta.groupOf(file);
     meta.use(group);
-    Deadline deadline = meta.mutations().deadline();
+    Deadline deadline = changes.deadline();
     FirstLockResult first =
-        meta.mutations()
-            .inSession(
-                deadline,
-                session -> {
-                  try {
-                    MutateReply reply =
-                        meta.mutations().mutate(group, session, request(file, lock), deadline);
-                    return new FirstLockResult(
-                        new HeldFileLocks(meta.state(), file, session.id),
-                        attributes(file, reply),
-                        null);
-                  } catch (ErrorCodeException e) {
-                    if (!isInDoubt(e)) {
-                      throw e;
-                    }
-                    return new FirstLockResult(
-                        new HeldFileLocks(meta.state(), file, session.id), null, e);
-                  }
-                });
+        changes.inSession(
+            deadline,
+            session -> {
+              try {
+                MutateReply reply = changes.mutate(group, session, request(file, lock), deadline);
+                return new FirstLockResult(
+                    new HeldFileLocks(meta.state(), file, session.id),
+                    attributes(file, reply),
+                    null);
+              } catch (ErrorCodeException e) {
+                if (!isInDoubt(e)) {
+                  throw e;
+                }
+                return new FirstLockResult(
+                    new HeldFileLocks(meta.state(), file, session.id), null, e);
+              }
+            });
     meta.reclaimer().add(first.claim);
     return first;
   }
@@ -72,12 +72,12 @@ public final class LockClient {
    */
   public @Nullable Attributes set(HeldFileLocks claim, FileLock lock) throws ErrorCodeException {
     InodeId file = claim.file();
-    return attributes(file, meta.mutations().changeLocks(claim, request(file, lock)).reply());
+    return attributes(file, changes.changeLocks(claim, request(file, lock)).reply());
   }
 
   /** Whether the locks of a claim are still held; waits while the session's lease is in doubt. */
   public boolean holds(HeldFileLocks claim) throws ErrorCodeException {
-    return meta.mutations().holds(claim, meta.mutations().deadline());
+    return changes.holds(claim, changes.deadline());
   }
 
   /** Discards a claim that no longer holds any locks. */
@@ -132,7 +132,7 @@ public final class LockClient {
    * @param claim the claim that holds an exclusive lock, or null to remove the fence
    */
   public void fence(InodeId file, @Nullable HeldFileLocks claim) {
-    meta.mutations().fence(file, claim);
+    changes.fence(file, claim);
   }
 
   /**
@@ -141,6 +141,6 @@ public final class LockClient {
    * @throws ErrorCodeException EIO if the file is {@link #fence fenced} and its locks are lost
    */
   public void requireLocksHeld(InodeId file) throws ErrorCodeException {
-    meta.mutations().requireLocks(file);
+    changes.requireLocks(file);
   }
 }

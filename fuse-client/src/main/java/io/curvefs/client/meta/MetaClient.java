@@ -143,9 +143,9 @@ public final class MetaClient implements AutoCloseable {
             operationTimeout,
             state,
             inheritedMutations);
-    this.space = new BlockReservationClient(this, routes, openFiles, sessions);
-    this.trash = new TrashClient(this, routes);
-    this.quotas = new QuotaClient(this, routes);
+    this.space = new BlockReservationClient(this, openFiles, sessions);
+    this.trash = new TrashClient(this);
+    this.quotas = new QuotaClient(this);
   }
 
   /**
@@ -253,8 +253,8 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Whether there is a session whose lease is certain to be valid now. */
-  boolean hasSession() {
-    return sessions.hasCurrent();
+  public boolean hasSession() {
+    return sessions.currentNow() != null;
   }
 
   /**
@@ -267,24 +267,30 @@ public final class MetaClient implements AutoCloseable {
 
   /** Whether all metaservers understand {@code MutateRequest.attributes}. */
   boolean supportsAttributesInCommits() {
-    return routes.supportsAttributesInCommits();
+    return routes.current().getAttributesWithCommits();
   }
 
   /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
   public boolean supportsExtendedFeatures() {
-    return routes.supportsExtendedFeatures();
+    return routes.current().getOneHost();
   }
 
   /** Whether all metaservers understand the requests of {@link BatchClient}. */
   public boolean supportsBatches() {
-    return routes.supportsBatches();
+    return routes.current().getBatches();
   }
 
   /** Whether all metaservers support imported files. */
   public boolean supportsImports() {
-    return routes.supportsImports();
+    return routes.current().getImports();
   }
 
+  /** Returns all data groups of the file system. */
+  public List<RaftGroupId> groups() {
+    return routes.groups();
+  }
+
+  /** Returns the Raft group that stores an inode and allocates its blocks. */
   public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
   }
@@ -706,16 +712,6 @@ public final class MetaClient implements AutoCloseable {
    * @param inodesMax the inode quota; 0 if unlimited
    */
   public record FileSystemUsage(long bytes, long inodes, long bytesMax, long inodesMax) {}
-
-  /**
-   * Sums the current usage of all Raft groups.
-   *
-   * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
-   *     cannot use space in other poolsets
-   */
-  FileSystemUsage usage(String poolSet) throws ErrorCodeException {
-    return new UsageAggregator(this, routes).of(poolSet);
-  }
 
   // ---- mutations ----
 

@@ -59,32 +59,16 @@ final class MountRoutingTable {
     routing = latest;
   }
 
+  Routing current() {
+    return routing;
+  }
+
   long epoch() {
     return routing.getEpoch();
   }
 
   FileSystem fileSystem() {
     return routing.getFileSystem();
-  }
-
-  /** Whether all metaservers understand {@code MutateRequest.attributes}. */
-  boolean supportsAttributesInCommits() {
-    return routing.getAttributesWithCommits();
-  }
-
-  /** See {@code Routing.one_host}. */
-  boolean supportsExtendedFeatures() {
-    return routing.getOneHost();
-  }
-
-  /** See {@code Routing.batches}. */
-  boolean supportsBatches() {
-    return routing.getBatches();
-  }
-
-  /** See {@code Routing.imports}. */
-  boolean supportsImports() {
-    return routing.getImports();
   }
 
   /** Returns the UUID of the file system's cluster. */

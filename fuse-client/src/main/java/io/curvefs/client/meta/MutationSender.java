@@ -391,8 +391,9 @@ final class MutationSender {
    */
   @CanIgnoreReturnValue
   @Nullable MutateReply supersede(
-      RaftGroupId group, RequestId request, MutateRequest.Builder substitute, Deadline deadline)
+      RaftGroupId group, RequestId request, MutateRequest.Builder substitute)
       throws ErrorCodeException {
+    Deadline deadline = deadline();
     MutateRequest message =
         substitute
             .setTarget(routes.target(group, request.getSession()))
@@ -412,12 +413,7 @@ final class MutationSender {
         .orElse(null);
   }
 
-  MutateReply mutate(
-      RaftGroupId group, SessionKeeper.ClientSession session, MutateRequest.Builder request)
-      throws ErrorCodeException {
-    return mutate(group, session, request, Deadline.in(operationTimeout));
-  }
-
+  @CanIgnoreReturnValue
   MutateReply mutate(
       RaftGroupId group,
       SessionKeeper.ClientSession session,

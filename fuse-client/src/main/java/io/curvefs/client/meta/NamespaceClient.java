@@ -277,7 +277,7 @@ public final class NamespaceClient {
 
   /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
   public MetaClient.FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
-    return meta.usage(meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
+    return UsageAggregator.of(meta, meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
   }
 
   // ---- files ----

@@ -24,11 +24,9 @@ import org.jspecify.annotations.Nullable;
 /** Sets directory quotas and sums their usage across all Raft groups. Thread-safe. */
 public final class QuotaClient {
   private final MetaClient meta;
-  private final MountRoutingTable routes;
 
-  QuotaClient(MetaClient meta, MountRoutingTable routes) {
+  QuotaClient(MetaClient meta) {
     this.meta = meta;
-    this.routes = routes;
   }
 
   /**
@@ -50,7 +48,7 @@ public final class QuotaClient {
       throws ErrorCodeException {
     GetQuotas get = GetQuotas.newBuilder().addAllDirectories(directories).build();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
-    for (RaftGroupId group : routes.groups()) {
+    for (RaftGroupId group : meta.groups()) {
       replies.add(
           meta.send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
     }

@@ -295,11 +295,6 @@ final class SessionKeeper implements AutoCloseable {
     return current != null && current.id.equals(id) && current.isCurrent();
   }
 
-  /** Whether there is a session whose lease is certain to be valid now. */
-  synchronized boolean hasCurrent() {
-    return current != null && current.isCurrent();
-  }
-
   /**
    * Whether this session has ended. A session whose lease may have expired has not ended until a
    * metaserver confirms it; an acknowledged heartbeat resumes it.

@@ -24,11 +24,9 @@ public final class TrashClient {
   public static final int INODES_MAX = 500;
 
   private final MetaClient meta;
-  private final MountRoutingTable routes;
 
-  TrashClient(MetaClient meta, MountRoutingTable routes) {
+  TrashClient(MetaClient meta) {
     this.meta = meta;
-    this.routes = routes;
   }
 
   private CompletableFuture<ReadReply> send(RaftGroupId group, ListTrash.Builder list) {
@@ -41,7 +39,7 @@ public final class TrashClient {
    */
   public List<InodeId> directories() throws ErrorCodeException {
     Set<Long> found = new TreeSet<>();
-    for (RaftGroupId group : routes.groups()) {
+    for (RaftGroupId group : meta.groups()) {
       ByteString after = ByteString.EMPTY;
       do {
         ReadReply reply = RpcFutures.await(send(group, ListTrash.newBuilder().setAfter(after)));
@@ -73,7 +71,7 @@ public final class TrashClient {
 
   private TrashEntryIterator names(ListTrash.Builder list) {
     List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
-    for (RaftGroupId group : routes.groups()) {
+    for (RaftGroupId group : meta.groups()) {
       pages.add(
           new TrashEntryIterator.GroupCursor(after -> send(group, list.clone().setAfter(after))));
     }
@@ -114,6 +112,6 @@ public final class TrashClient {
 
   /** Returns the Raft group that stores an inode. */
   public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
-    return routes.groupOf(inode);
+    return meta.groupOf(inode);
   }
 }

@@ -17,20 +17,17 @@ import java.util.concurrent.CompletableFuture;
 
 /** Computes the usage of the file system by summing the reports of all Raft groups. */
 final class UsageAggregator {
-  private final MetaClient meta;
-  private final MountRoutingTable routes;
+  private UsageAggregator() {}
 
-  UsageAggregator(MetaClient meta, MountRoutingTable routes) {
-    this.meta = meta;
-    this.routes = routes;
-  }
-
-  /** See {@link MetaClient#usage}. */
-  MetaClient.FileSystemUsage of(String poolSet) throws ErrorCodeException {
-    FileSystem fileSystem = routes.fileSystem();
+  /**
+   * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
+   *     cannot use space in other poolsets
+   */
+  static MetaClient.FileSystemUsage of(MetaClient meta, String poolSet) throws ErrorCodeException {
+    FileSystem fileSystem = meta.fileSystem();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     List<CompletableFuture<ReadReply>> spaces = new ArrayList<>();
-    for (RaftGroupId group : routes.groups()) {
+    for (RaftGroupId group : meta.groups()) {
       replies.add(
           meta.send(group, ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()), 0));
       if (fileSystem.hasVolumeStorage()) {

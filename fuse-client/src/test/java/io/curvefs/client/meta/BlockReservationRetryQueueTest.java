@@ -84,7 +84,7 @@ class BlockReservationRetryQueueTest {
     assertThatThrownBy(
             () ->
                 space.returnBlocks(
-                    space.groupOf(file), mine.session(), mine.number(), mine.ranges()))
+                    meta.groupOf(file), mine.session(), mine.number(), mine.ranges()))
         .isInstanceOf(ErrorCodeException.class);
     space.resolveInDoubt();
     cluster.start(SERVER);
@@ -99,10 +99,10 @@ class BlockReservationRetryQueueTest {
   @Test
   void what_was_reserved_later_than_what_is_given_back_stays() throws IOException {
     BlockReservationClient.ReserveResult mine = reserve();
-    space.returnBlocks(space.groupOf(file), mine.session(), mine.number() - 1, mine.ranges());
+    space.returnBlocks(meta.groupOf(file), mine.session(), mine.number() - 1, mine.ranges());
     assertThat(reserved()).isEqualTo(100);
 
-    space.returnBlocks(space.groupOf(file), mine.session(), mine.number(), mine.ranges());
+    space.returnBlocks(meta.groupOf(file), mine.session(), mine.number(), mine.ranges());
     assertThat(reserved()).isZero();
   }
 
@@ -112,7 +112,7 @@ class BlockReservationRetryQueueTest {
     MutationSender changes = meta.mutations();
     changes.inSession(
         session -> {
-          RaftGroupId group = space.groupOf(file);
+          RaftGroupId group = meta.groupOf(file);
           SessionRequestSlots.RequestSlot slot = take(session.slots(group));
           MutateRequest message =
               MutateRequest.newBuilder()

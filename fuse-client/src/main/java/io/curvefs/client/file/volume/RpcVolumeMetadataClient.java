@@ -62,7 +62,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     this.inherited =
         new InheritedReservations(
             namespace.state(),
-            Duration.ofSeconds(meta.fileSystem().getVolumeStorage().getQuarantineSeconds()),
+            RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
             LeaseClock::nanos);
   }
 
@@ -93,7 +93,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public int groupOf(InodeId inode) throws ErrorCodeException {
-    return space.groupOf(inode).value();
+    return meta.groupOf(inode).value();
   }
 
   @Override
@@ -151,13 +151,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   public BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
       throws ErrorCodeException {
     return reserve(
-        Reserve.newBuilder()
-            .setInode(inode.value())
-            .setBlocks(blocks)
-            .setBlocksMin(blocks)
-            .setBehind(afterAddress)
-            .setRangesMax(rangesMax)
-            .setMoving(true));
+        request(inode, "", blocks, blocks, afterAddress).setRangesMax(rangesMax).setMoving(true));
   }
 
   private BlockGrant reserve(Reserve.Builder reserve) throws ErrorCodeException {
@@ -264,7 +258,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public boolean hasSession() {
-    return space.hasSession();
+    return meta.hasSession();
   }
 
   @Override
@@ -279,7 +273,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public List<Integer> groups() {
-    return space.groups().stream().map(RaftGroupId::value).toList();
+    return meta.groups().stream().map(RaftGroupId::value).toList();
   }
 
   @Override
