@@ -1,5 +1,7 @@
 package io.curvefs.client.meta;
 
+import io.curvefs.client.meta.MutationSender.MutationCall;
+import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -29,15 +31,14 @@ final class BatchPacer {
     return isUnderLoad() ? ENTRIES_UNDER_LOAD : ENTRIES;
   }
 
-  MutationSender.MutationResult send(MetaClient.RemovalCall<MutationSender.MutationResult> batch)
-      throws ErrorCodeException {
+  MutationResult send(MutationCall batch) throws ErrorCodeException {
     if (!isUnderLoad()) {
       return observe(batch.run());
     }
     turn.acquireUninterruptibly(); // the holder's request has a timeout
     try {
       long begun = System.nanoTime();
-      MutationSender.MutationResult result = observe(batch.run());
+      MutationResult result = observe(batch.run());
       LockSupport.parkNanos(Math.min(System.nanoTime() - begun, PAUSE_NANOS_MAX));
       return result;
     } finally {
@@ -45,7 +46,7 @@ final class BatchPacer {
     }
   }
 
-  private MutationSender.MutationResult observe(MutationSender.MutationResult result) {
+  private MutationResult observe(MutationResult result) {
     if (result.reply().getForegroundLoad()) {
       loadUntil = System.nanoTime() + LOAD_NANOS;
     }

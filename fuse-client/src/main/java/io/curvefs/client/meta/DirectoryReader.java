@@ -74,7 +74,7 @@ final class DirectoryReader {
     }
     MetadataCache.LookupResult known = names.find(parent, name);
     if (known == null) {
-      known = leased(parent, name);
+      known = cache.leasedName(parent, name);
       if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
         known = names.find(parent, name);
       }
@@ -96,14 +96,9 @@ final class DirectoryReader {
     return known.child();
   }
 
-  /** Returns the lookup result covered by a lease, or null if no lease covers the name. */
-  MetadataCache.@Nullable LookupResult leased(InodeId parent, ByteString name) {
-    return cache.leasedName(parent, name);
-  }
-
   /** See {@link NamespaceClient#versionWithName}. */
   long versionWithName(InodeId parent, ByteString name, Attributes child) {
-    MetadataCache.LookupResult found = leased(parent, name);
+    MetadataCache.LookupResult found = cache.leasedName(parent, name);
     return found != null && child.id().equals(found.child())
         ? child.version()
         : cache.versionWithName(parent, name, child.id());
@@ -115,7 +110,7 @@ final class DirectoryReader {
    */
   boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
       throws ErrorCodeException {
-    MetadataCache.LookupResult found = leased(parent, name);
+    MetadataCache.LookupResult found = cache.leasedName(parent, name);
     if (found != null) {
       return child.equals(found.child());
     }

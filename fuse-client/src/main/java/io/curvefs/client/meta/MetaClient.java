@@ -1,6 +1,8 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MutationSender.MutationCall;
+import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
@@ -566,8 +568,8 @@ public final class MetaClient implements AutoCloseable {
       openFiles.opened(inode, number);
       return response;
     } catch (ErrorCodeException e) {
-      if (BlockReservationRetryQueue.isInDoubt(
-          e)) { // the open may still be applied, so report a close
+      if (BlockReservationRetryQueue.isInDoubt(e)) {
+        // the open may still be applied, so report a close
         openFiles.opened(inode, number);
         openFiles.close(inode);
       }
@@ -588,12 +590,6 @@ public final class MetaClient implements AutoCloseable {
     return openFiles.openLocally(inode);
   }
 
-  /** A call that may remove a file. */
-  @FunctionalInterface
-  interface RemovalCall<T> {
-    T run() throws ErrorCodeException;
-  }
-
   /**
    * The target of a directory entry that is about to be removed.
    *
@@ -607,7 +603,8 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param target the target, or null if unknown
    */
-  <T> T removing(@Nullable RemovalTarget target, RemovalCall<T> removal) throws ErrorCodeException {
+  MutationResult removing(@Nullable RemovalTarget target, MutationCall removal)
+      throws ErrorCodeException {
     openFiles.beginRemoval();
     try {
       if (target == null ? openFiles.hasUnreportedOpens() : openFiles.isUnreported(target.inode)) {
@@ -721,12 +718,12 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Creates a file that is held open until {@link #closed}. */
-  MutationSender.MutationResult createOpen(InodeId parent, MutateRequest.Builder create)
+  MutationResult createOpen(InodeId parent, MutateRequest.Builder create)
       throws ErrorCodeException {
     long number = openFiles.beginOpen();
     create.getCreateBuilder().setOpenNumber(number);
     try {
-      MutationSender.MutationResult changed = mutations.changeOnce(parent, create);
+      MutationResult changed = mutations.changeOnce(parent, create);
       openFiles.opened(new InodeId(changed.reply().getInode().getId()), number);
       return changed;
     } finally {

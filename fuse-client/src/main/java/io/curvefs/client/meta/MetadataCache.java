@@ -436,10 +436,14 @@ public final class MetadataCache {
 
   /** Caches the inode from a mutation response, and its directory if the response includes it. */
   Attributes putMutated(MutationSender.MutationResult changed) {
+    putMutatedParent(changed);
+    return putMutated(changed.reply().getInode(), changed);
+  }
+
+  void putMutatedParent(MutationSender.MutationResult changed) {
     if (changed.reply().hasParent()) {
       putMutated(changed.reply().getParent(), changed);
     }
-    return putMutated(changed.reply().getInode(), changed);
   }
 
   Attributes putMutated(Inode inode, MutationSender.MutationResult changed) {

@@ -3,7 +3,6 @@ package io.curvefs.client.meta;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.KeepOpenReply;
@@ -131,7 +130,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
         .whenComplete(
             (reply, failure) -> {
               if (failure != null) {
-                failed(group, session, RpcErrors.unwrap(failure));
+                failed(group, session, failure);
               } else if (reply.getSendWhole()) {
                 reporter
                     .sendFullReport(session, group, reply.getTerm(), Deadline.in(POLL_TIMEOUT))
@@ -196,18 +195,18 @@ final class MetadataLeaseRenewer implements AutoCloseable {
               if (failure == null) {
                 poll(group, number);
               } else {
-                failed(group, session, RpcErrors.unwrap(failure));
+                failed(group, session, failure);
               }
             });
   }
 
   /** Retries after a failure. The leader repeats unacknowledged recalls in its next response. */
   private void failed(RaftGroupId group, SessionKeeper.ClientSession session, Throwable failure) {
-    if (failure instanceof ErrorCodeException refused
-        && refused.errorCode() == ErrorCode.SESSION_EXPIRED) {
+    if (RpcErrors.hasCode(failure, ErrorCode.SESSION_EXPIRED)) {
       sessions.markExpired(session.id);
     }
-    log.debug("cannot get a lease from group {}: {}", group, failure.getMessage());
+    log.debug(
+        "cannot get a lease from group {}: {}", group, RpcErrors.unwrap(failure).getMessage());
     pollLater(group, 0, FAILED_PAUSE_MILLIS);
   }
 

@@ -215,6 +215,12 @@ final class MutationSender {
     }
   }
 
+  /** Sends a mutation when it is run. */
+  @FunctionalInterface
+  interface MutationCall {
+    MutationResult run() throws ErrorCodeException;
+  }
+
   /**
    * Sends a mutation.
    *

@@ -104,7 +104,7 @@ public final class NamespaceClient {
 
   /** Whether a lease guarantees that the cached result of {@link #child} is current. */
   public boolean isLeased(InodeId parent, ByteString name) {
-    return directories.leased(parent, name) != null;
+    return cache.leasedName(parent, name) != null;
   }
 
   /** A version of an inode at which it had this name, or 0 if none is known. Sends no request. */

@@ -2,6 +2,8 @@ package io.curvefs.client.meta;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MutationSender.MutationCall;
+import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -49,10 +51,7 @@ public final class NamespaceMutator {
    * @param child the entry's new inode, or null if it was removed
    */
   private void changed(
-      InodeId parent,
-      ByteString name,
-      @Nullable InodeId child,
-      MutationSender.MutationResult changed) {
+      InodeId parent, ByteString name, @Nullable InodeId child, MutationResult changed) {
     names.changed(parent, name, child == null ? null : dentry(changed.reply().getInode()), changed);
     if (!changed.reply().hasParent()) {
       cache.invalidate(parent);
@@ -79,7 +78,7 @@ public final class NamespaceMutator {
    *
    * @param changed null if the batch failed, and may have been applied
    */
-  void created(CreateBatch batch, MutationSender.@Nullable MutationResult changed) {
+  void created(CreateBatch batch, @Nullable MutationResult changed) {
     InodeId parent = new InodeId(batch.getParent());
     names.invalidate(parent);
     if (changed != null && changed.reply().hasParent()) {
@@ -89,17 +88,12 @@ public final class NamespaceMutator {
     }
   }
 
-  @FunctionalInterface
-  private interface DentryMutation {
-    MutationSender.MutationResult run() throws ErrorCodeException;
-  }
-
   /**
    * Runs a mutation of an entry, and invalidates the cached entry if the failure shows that it may
    * be stale.
    */
-  private MutationSender.MutationResult mutateEntry(
-      InodeId parent, ByteString name, DentryMutation action) throws ErrorCodeException {
+  private MutationResult mutateEntry(InodeId parent, ByteString name, MutationCall action)
+      throws ErrorCodeException {
     try {
       return action.run();
     } catch (ErrorCodeException e) {
@@ -116,15 +110,15 @@ public final class NamespaceMutator {
    * Runs a mutation that removes a link and so may delete a file. The file's cached chunks are
    * dropped before the removal ends, because opens from the cache are allowed again after that.
    */
-  private MutationSender.MutationResult removing(
-      MetadataCache.@Nullable LookupResult previous, DentryMutation action)
+  private MutationResult removing(
+      MetadataCache.@Nullable LookupResult previous, MutationCall action)
       throws ErrorCodeException {
     return meta.removing(
         previous != null && previous.isLeased()
             ? new MetaClient.RemovalTarget(previous.child())
             : null,
         () -> {
-          MutationSender.MutationResult changed = action.run();
+          MutationResult changed = action.run();
           if (previous != null && previous.child() != null) {
             cache.invalidateChunks(previous.child());
           }
@@ -138,7 +132,7 @@ public final class NamespaceMutator {
         create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
   }
 
-  private Attributes created(Create.Builder create, MutationSender.MutationResult changed) {
+  private Attributes created(Create.Builder create, MutationResult changed) {
     InodeId child = new InodeId(changed.reply().getInode().getId());
     changed(new InodeId(create.getParent()), create.getName(), child, changed);
     return cache.putMutated(changed);
@@ -167,16 +161,14 @@ public final class NamespaceMutator {
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     MetadataCache.LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
-    MutationSender.MutationResult changed =
+    MutationResult changed =
         mutateEntry(
             parent,
             name,
             () -> removing(known, () -> changes.changeOnce(parent, mutation().setUnlink(unlink))));
     changed(parent, name, null, changed);
     expireRemoved(known);
-    if (changed.reply().hasParent()) {
-      cache.putMutated(changed.reply().getParent(), changed);
-    }
+    cache.putMutatedParent(changed);
     if (changed.reply().hasInode()) {
       cache.putMutated(changed.reply().getInode(), changed);
     }
@@ -185,25 +177,21 @@ public final class NamespaceMutator {
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     MetadataCache.LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
-    MutationSender.MutationResult changed =
+    MutationResult changed =
         mutateEntry(
             parent, name, () -> changes.changeOnce(parent, mutation().setRemoveDir(remove)));
     changed(parent, name, null, changed);
     expireRemoved(known);
-    if (changed.reply().hasParent()) {
-      cache.putMutated(changed.reply().getParent(), changed);
-    }
+    cache.putMutatedParent(changed);
   }
 
   /**
    * Runs a batch of removals and updates the caches, also if it fails: it may have been applied.
    */
-  MutationSender.MutationResult removeEntries(
-      InodeId parent,
-      List<BatchRemover.NamedInode> entries,
-      MetaClient.RemovalCall<MutationSender.MutationResult> batch)
+  MutationResult removeEntries(
+      InodeId parent, List<BatchRemover.NamedInode> entries, MutationCall batch)
       throws ErrorCodeException {
-    MutationSender.MutationResult changed =
+    MutationResult changed =
         meta.removing(
             null,
             () -> {
@@ -230,7 +218,7 @@ public final class NamespaceMutator {
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws ErrorCodeException {
     Link.Builder link =
         Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
-    MutationSender.MutationResult changed =
+    MutationResult changed =
         mutateEntry(parent, name, () -> changes.changeOnce(parent, mutation().setLink(link)));
     changed(parent, name, inode, changed);
     cache.expire(inode);
@@ -280,7 +268,7 @@ public final class NamespaceMutator {
             .setNewParent(newParent.value())
             .setNewName(newName);
     MutateRequest.Builder mutation = request.apply(rename);
-    MutationSender.@Nullable MutationResult changed = null;
+    MutationResult changed = null;
     try {
       changed = removing(replaced, () -> changes.changeOnce(parent, mutation));
       if (!mutation.hasExchange()) {
@@ -312,7 +300,7 @@ public final class NamespaceMutator {
       ByteString name,
       InodeId newParent,
       ByteString newName,
-      MutationSender.MutationResult changed) {
+      MutationResult changed) {
     if (changed.reply().hasInode()) {
       Inode moved = changed.reply().getInode();
       names.renamed(parent, name, newParent, newName, dentry(moved), changed);
@@ -321,8 +309,6 @@ public final class NamespaceMutator {
       names.invalidate(newParent, newName);
       names.changed(parent, name, null, changed);
     }
-    if (changed.reply().hasParent()) {
-      cache.putMutated(changed.reply().getParent(), changed);
-    }
+    cache.putMutatedParent(changed);
   }
 }
