@@ -174,7 +174,6 @@ public interface FileIo {
         ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
   }
 
-  /** Supplies a file's attributes. */
   @FunctionalInterface
   interface AttributeSource {
     Attributes get() throws ErrorCodeException;

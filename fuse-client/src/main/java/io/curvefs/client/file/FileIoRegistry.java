@@ -42,8 +42,6 @@ public final class FileIoRegistry<F extends FileIo> {
   }
 
   /**
-   * Creates an empty table.
-   *
    * @param lastClosed called on the last close of a file; must not block
    * @param isKept whether a file must be retained although it is not open
    */

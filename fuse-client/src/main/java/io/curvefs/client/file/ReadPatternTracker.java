@@ -18,8 +18,6 @@ public final class ReadPatternTracker {
   private final ReadAheadPlanner streams = new ReadAheadPlanner();
 
   /**
-   * Creates a tracker.
-   *
    * @param readAheadBytesMax the mount's read-ahead limit per stream; 0 disables read-ahead
    */
   public ReadPatternTracker(long readAheadBytesMax) {

@@ -45,8 +45,6 @@ final class DirectoryReader {
   private final Predicate<InodeId> isRemoved;
 
   /**
-   * Creates the reader.
-   *
    * @param isRemoved whether this mount removed a directory, which may still be a process's working
    *     directory
    */

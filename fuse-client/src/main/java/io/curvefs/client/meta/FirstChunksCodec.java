@@ -49,8 +49,6 @@ final class FirstChunksCodec {
   private long bytesLeft;
 
   /**
-   * Creates the codec.
-   *
    * @param files the capacity of the cache, which limits the memory for numbered directories
    */
   FirstChunksCodec(int files) {

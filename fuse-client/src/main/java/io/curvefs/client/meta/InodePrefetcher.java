@@ -25,7 +25,6 @@ final class InodePrefetcher {
   private final AtomicInteger opens = new AtomicInteger();
   private volatile int batchCost = BATCH_COST;
 
-  /** Fetches a batch of files. The implementation also caches the responses. */
   interface BatchFetcher {
     /**
      * Fetches and caches the files.

@@ -249,7 +249,6 @@ public final class MetaClient implements AutoCloseable {
     return reclaimer;
   }
 
-  /** Returns the timeout of one operation. */
   Duration operationTimeout() {
     return operationTimeout;
   }
@@ -712,7 +711,6 @@ public final class MetaClient implements AutoCloseable {
 
   // ---- mutations ----
 
-  /** Returns the sender for metadata mutations. */
   MutationSender mutations() {
     return mutations;
   }

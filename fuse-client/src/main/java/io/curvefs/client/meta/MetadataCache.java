@@ -63,8 +63,6 @@ public final class MetadataCache {
   private final AtomicLongArray lastChanges = new AtomicLongArray(CHANGE_BUCKETS);
 
   /**
-   * Creates an empty cache.
-   *
    * @param leases if any are granted, they must report to {@link #endLease}
    * @param nanoTime the monotonic clock
    */

@@ -66,8 +66,6 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private volatile boolean closed;
 
   /**
-   * Creates the renewer.
-   *
    * @param timer must run only short tasks
    */
   MetadataLeaseRenewer(

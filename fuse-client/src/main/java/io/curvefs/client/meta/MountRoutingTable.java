@@ -33,8 +33,6 @@ final class MountRoutingTable {
   }
 
   /**
-   * Creates an empty routing table.
-   *
    * @param seedServers seed servers for finding the coordinator, initially and when all others are
    *     unavailable
    */
@@ -43,8 +41,6 @@ final class MountRoutingTable {
   }
 
   /**
-   * Sets the refresher.
-   *
    * @param newRefresher called when an inode belongs to a partition that is not in the table
    */
   void setRefresher(RoutingRefresher newRefresher) {

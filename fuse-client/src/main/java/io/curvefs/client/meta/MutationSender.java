@@ -59,8 +59,6 @@ final class MutationSender {
   private final Map<InodeId, HeldFileLocks> locked = new ConcurrentHashMap<>();
 
   /**
-   * Creates the sender.
-   *
    * @param admission notified of each group that is about to admit the session
    * @param operationTimeout the timeout of one operation
    */

@@ -33,8 +33,6 @@ public final class NamespaceMutator {
   private final Cache<InodeId, Attributes> removed;
 
   /**
-   * Creates the mutator.
-   *
    * @param removed receives the inodes that this mount removes, except regular files
    */
   NamespaceMutator(MetaClient meta, MetadataCache cache, Cache<InodeId, Attributes> removed) {

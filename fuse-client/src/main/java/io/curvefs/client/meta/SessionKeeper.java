@@ -129,8 +129,6 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * Creates the keeper.
-   *
    * @param onHeartbeat called on the keeper's thread after each acknowledged heartbeat, and with
    *     each new session before it is used
    * @param thread a dedicated executor, shut down when this keeper is closed

@@ -99,8 +99,6 @@ final class SessionRequestSlots {
   }
 
   /**
-   * Creates the slots.
-   *
    * @param firstSequence the same for all workers of a mount
    */
   SessionRequestSlots(MountState state, SessionId session, RaftGroupId group, long firstSequence) {

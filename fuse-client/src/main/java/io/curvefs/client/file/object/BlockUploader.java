@@ -161,7 +161,6 @@ public final class BlockUploader implements BlockSink {
 
   // ---- committing ----
 
-  /** Whether a commit may be sent now. */
   @GuardedBy("state")
   private boolean mayCommit() {
     return !state.committing && !policy.isInDoubt();

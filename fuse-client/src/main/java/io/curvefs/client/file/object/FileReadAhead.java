@@ -45,8 +45,6 @@ final class FileReadAhead {
   private int added;
 
   /**
-   * Creates the read-ahead state of a file.
-   *
    * @param streamedFiles the mount-wide count of files that have a share
    */
   FileReadAhead(BlockCache cache, AtomicInteger streamedFiles) {

@@ -29,8 +29,6 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
   private final CacheMissBlockLoader ownBlocks;
 
   /**
-   * Creates the loader.
-   *
    * @param sources follows {@link MetaClient#fileSystem}; remains owned by the caller
    * @param ownBlocks loads the blocks that the file system has written
    */

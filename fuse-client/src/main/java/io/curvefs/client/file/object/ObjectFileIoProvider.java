@@ -49,8 +49,6 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final AtomicInteger streamedFiles = new AtomicInteger();
 
   /**
-   * Creates the data path.
-   *
    * @param objects like {@code cache}, remains owned by the caller
    * @param commitAge the age at which the dirty data of an open file is committed
    * @param opener opens the sinks that make written data durable

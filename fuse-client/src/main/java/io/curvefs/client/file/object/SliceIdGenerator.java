@@ -27,15 +27,12 @@ public final class SliceIdGenerator {
   private final SessionSupplier sessions;
   private final StateRecord counter;
 
-  /** Supplies the current session. */
   @FunctionalInterface
   interface SessionSupplier {
     SessionId current() throws ErrorCodeException;
   }
 
   /**
-   * Creates a generator.
-   *
    * @param first the initial counter value, 0 or more, unless the state has one
    */
   SliceIdGenerator(SessionSupplier sessions, long first, MountState state) {

@@ -66,7 +66,6 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   boolean writtenSinceFlush;
 
-  /** Whether a background commit is queued. */
   @GuardedBy("this")
   public boolean commitQueued;
 

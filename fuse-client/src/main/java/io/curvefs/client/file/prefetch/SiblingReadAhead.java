@@ -33,8 +33,6 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final SiblingReadPredictor order = new SiblingReadPredictor();
 
   /**
-   * Creates the prefetcher.
-   *
    * @param fetch loads a file's blocks into the cache in the background
    */
   public SiblingReadAhead(NamespaceClient namespace, Consumer<FileChunks> fetch) {

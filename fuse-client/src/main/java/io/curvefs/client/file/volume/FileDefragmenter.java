@@ -37,7 +37,6 @@ public final class FileDefragmenter {
   private final BlockMapCache committed;
   private final VolumeReader reader;
 
-  /** The outcome of moving a chunk. */
   public enum ChunkMoveResult {
     DONE,
     /** The chunk was already contiguous. */

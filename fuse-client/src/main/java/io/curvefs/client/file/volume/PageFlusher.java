@@ -80,8 +80,6 @@ final class PageFlusher {
   private ReservedBlockPool.@Nullable ReservedRanges takenLast;
 
   /**
-   * Creates a write-out.
-   *
    * @param pool supplies new blocks
    * @param parts tracks which new blocks are only partly written
    * @param owner the session that reserved the pending blocks, or null if there are none

@@ -24,7 +24,6 @@ final class ParallelTransferRunner {
     this.threads = threads;
   }
 
-  /** A single device transfer. */
   @FunctionalInterface
   interface Transfer {
     void run() throws IOException;

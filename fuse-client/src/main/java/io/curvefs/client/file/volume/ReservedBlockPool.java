@@ -101,8 +101,6 @@ final class ReservedBlockPool {
   private long sharedFailureCutoff;
 
   /**
-   * Creates an empty pool.
-   *
    * @param reclaimWaitMax the maximum time until freed blocks are reallocated, and thus how long a
    *     writer waits for them
    * @param shortage notified when a writer waits for blocks that this mount may be holding in
@@ -613,8 +611,7 @@ final class ReservedBlockPool {
         meta.releaseBlocks(group, owner, numberMax, spare);
       } catch (ErrorCodeException e) {
         // The outcome is unknown, so the blocks must not be used;
-        // VolumeMetadataClient.resolveInDoubtRequests retries the
-        // request.
+        // VolumeMetadataClient.resolveInDoubtRequests retries the request.
       }
     }
   }

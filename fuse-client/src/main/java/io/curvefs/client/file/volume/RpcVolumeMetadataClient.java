@@ -50,8 +50,6 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   private final InheritedReservations inherited;
 
   /**
-   * Creates the client.
-   *
    * @param devices the volumes; blocks are reserved only on those that are open
    */
   RpcVolumeMetadataClient(NamespaceClient namespace, VolumeDevices devices) {

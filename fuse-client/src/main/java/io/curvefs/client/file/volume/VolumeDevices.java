@@ -113,7 +113,6 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** An open volume. */
   private static final class OpenVolume {
     final int number;
     final BlockDevice device;
@@ -141,7 +140,6 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** An operation on a device. */
   @FunctionalInterface
   private interface DeviceOperation<T> {
     T run(BlockDevice device) throws IOException;

@@ -69,8 +69,6 @@ public final class VolumeFileIoProvider implements FileIoProvider {
       new FileIoRegistry<>(this::file, VolumeFile::close, file -> false);
 
   /**
-   * Creates the data path.
-   *
    * @param volumes opens the file system's volumes
    * @param commitAge the age at which dirty data of a file that stays open is committed
    */

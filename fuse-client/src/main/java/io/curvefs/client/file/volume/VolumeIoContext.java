@@ -29,7 +29,7 @@ record VolumeIoContext(
     Executor transfers,
     VolumeReadAheadCache readAhead,
     LongSupplier nanoTime) {
-  /** Finds the pool of reserved blocks for a file. */
+
   @FunctionalInterface
   interface PoolLookup {
     ReservedBlockPool of(InodeId inode) throws ErrorCodeException;

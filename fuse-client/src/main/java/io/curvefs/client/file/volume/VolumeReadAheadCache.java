@@ -103,8 +103,6 @@ final class VolumeReadAheadCache implements AutoCloseable {
   }
 
   /**
-   * Creates the cache.
-   *
    * @param pool the page pool, of which a quarter may be used
    * @param threads the executor for fetches
    */

@@ -89,8 +89,6 @@ final class JournaledBlockUploader
   private boolean lengthened;
 
   /**
-   * Creates the uploader for one file.
-   *
    * @param drained notified when the file may have nothing left to commit
    */
   JournaledBlockUploader(

@@ -227,8 +227,6 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
   }
 
   /**
-   * Creates an empty set of leases.
-   *
    * @param nanoTime a clock that keeps running while the host is suspended
    */
   public MetadataReadLeaseTracker(LongSupplier nanoTime) {

@@ -31,8 +31,6 @@ public final class InodeMap<V> {
   }
 
   /**
-   * Creates an empty map.
-   *
    * @param onRemoval receives each value that is evicted or removed, under a lock
    */
   public InodeMap(

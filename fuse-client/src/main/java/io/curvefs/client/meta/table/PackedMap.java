@@ -56,8 +56,6 @@ public final class PackedMap {
   }
 
   /**
-   * Creates an empty map.
-   *
    * @param space is charged for the records
    */
   public PackedMap(CacheSpace space) {

@@ -128,8 +128,6 @@ final class JournalAppender {
   }
 
   /**
-   * Creates the appender.
-   *
    * @param name the journal's name, for messages
    * @param segments owned by the writer thread from now on
    * @param bytesMax the size limit of all segments together
@@ -183,7 +181,6 @@ final class JournalAppender {
     }
   }
 
-  /** Whether the disk is hung. */
   boolean isHanging() {
     synchronized (state) {
       return hanging;

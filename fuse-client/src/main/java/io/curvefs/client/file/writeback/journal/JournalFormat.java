@@ -67,7 +67,6 @@ final class JournalFormat {
     this(fileSystem, number, VERSION);
   }
 
-  /** Reads bytes of a segment. */
   @FunctionalInterface
   interface SegmentReader {
     void read(long offset, ByteBuffer dst) throws IOException;
@@ -97,7 +96,6 @@ final class JournalFormat {
         .flip();
   }
 
-  /** The result of checking a segment's header. */
   enum HeaderStatus {
     GOOD,
     /** Valid, but in the version 1 format; see {@link #unbound}. */

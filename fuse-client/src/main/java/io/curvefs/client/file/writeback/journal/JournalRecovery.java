@@ -60,8 +60,6 @@ final class JournalRecovery {
   }
 
   /**
-   * Creates the recovery.
-   *
    * @param segments receives the segments that are found
    * @param state receives their records
    */

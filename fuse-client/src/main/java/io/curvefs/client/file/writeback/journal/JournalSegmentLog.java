@@ -60,8 +60,6 @@ final class JournalSegmentLog {
   private final AtomicBoolean deleted = new AtomicBoolean();
 
   /**
-   * Creates an empty log.
-   *
    * @param segmentBytes the maximum size of one segment
    */
   JournalSegmentLog(JournalSegmentStore store, UUID fileSystem, long segmentBytes) {
