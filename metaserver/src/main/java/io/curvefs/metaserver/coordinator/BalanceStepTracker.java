@@ -90,11 +90,6 @@ final class BalanceStepTracker {
     }
   }
 
-  /**
-   * Creates an empty tracker.
-   *
-   * @param nanoTime the monotonic clock
-   */
   BalanceStepTracker(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }

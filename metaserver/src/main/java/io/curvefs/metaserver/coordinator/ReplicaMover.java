@@ -74,11 +74,6 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     }
   }
 
-  /**
-   * Creates the job.
-   *
-   * @param nanoTime the monotonic clock
-   */
   public ReplicaMover(
       Coordinator coordinator,
       GroupAdminClient groupAdmin,

@@ -63,11 +63,6 @@ final class ServerReports {
       Map<Integer, GroupLoad> groups,
       Map<Integer, GroupLoad> before) {}
 
-  /**
-   * Creates an empty set of reports.
-   *
-   * @param nanoTime the monotonic clock
-   */
   ServerReports(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     this.begun = nanoTime.getAsLong();

@@ -61,11 +61,6 @@ final class QuarantineReleaser {
     }
   }
 
-  /**
-   * Creates the releaser.
-   *
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   */
   QuarantineReleaser(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }

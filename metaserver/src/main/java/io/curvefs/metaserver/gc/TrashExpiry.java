@@ -73,11 +73,6 @@ final class TrashExpiry {
   private record SpaceSearch(
       long nanos, VolumePool pool, TrashRowReader.@Nullable TrashedInode last) {}
 
-  /**
-   * Creates the task.
-   *
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   */
   TrashExpiry(ClockJumpFilter clock, LongSupplier nanoTime) {
     this.clock = clock;
     this.nanoTime = nanoTime;

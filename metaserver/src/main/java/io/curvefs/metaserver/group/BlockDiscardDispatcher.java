@@ -75,11 +75,6 @@ public final class BlockDiscardDispatcher {
     }
   }
 
-  /**
-   * Creates an empty set of offers.
-   *
-   * @param nanoTime the monotonic clock
-   */
   public BlockDiscardDispatcher(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }

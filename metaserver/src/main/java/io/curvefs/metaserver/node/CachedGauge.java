@@ -19,11 +19,6 @@ final class CachedGauge implements LongSupplier {
   @GuardedBy("this")
   private long value;
 
-  /**
-   * Creates the gauge.
-   *
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   */
   CachedGauge(LongSupplier source, Duration validity, LongSupplier nanoTime) {
     this.source = source;
     this.validity = validity;

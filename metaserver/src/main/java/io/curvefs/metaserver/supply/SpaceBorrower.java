@@ -106,11 +106,6 @@ public final class SpaceBorrower {
     }
   }
 
-  /**
-   * Creates a borrower that uses the given lenders.
-   *
-   * @param nanoTime the monotonic clock; {@link System#nanoTime} except in tests
-   */
   public SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime) {
     this(lenders, nanoTime, PAUSE);
   }
