@@ -25,14 +25,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Typed access to the coordinator's rows. Thread-safe if the underlying view is. */
-final class CoordinatorTables {
+record CoordinatorTables(RowView view) {
   private static final int ROWS_MAX = 1_000_000;
-
-  private final RowView view;
-
-  CoordinatorTables(RowView view) {
-    this.view = view;
-  }
 
   boolean isFormed() {
     return view.get(RowKeys.cluster()) != null;

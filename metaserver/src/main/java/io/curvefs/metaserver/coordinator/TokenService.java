@@ -26,21 +26,11 @@ import org.jspecify.annotations.Nullable;
 /**
  * Issues, lists and revokes tokens. A token's secret proof is never stored in a row. Never blocks.
  * Thread-safe.
+ *
+ * @param key supplies the cluster key, or null if authentication is disabled
  */
-final class TokenService {
+record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKey> key) {
   private static final int NOTE_CHARS_MAX = 300;
-  private final Coordinator coordinator;
-  private final Supplier<@Nullable ClusterKey> key;
-
-  /**
-   * Creates the service.
-   *
-   * @param key supplies the cluster key, or null if authentication is disabled
-   */
-  TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKey> key) {
-    this.coordinator = coordinator;
-    this.key = key;
-  }
 
   /** Returns whether the caller will be locked out unless it obtains a token. */
   boolean needsToken(Asker caller) {

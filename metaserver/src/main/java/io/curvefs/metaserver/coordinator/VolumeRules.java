@@ -133,17 +133,7 @@ final class VolumeRules {
     return List.copyOf(byNumber.values());
   }
 
-  private static final class VolumeValidator {
-    private final Map<Integer, Volume> own;
-    private final List<FileSystem> others;
-    private final int highest;
-
-    VolumeValidator(Map<Integer, Volume> own, List<FileSystem> others) {
-      this.own = own;
-      this.others = others;
-      this.highest = own.keySet().stream().mapToInt(number -> number).max().orElse(0);
-    }
-
+  private record VolumeValidator(Map<Integer, Volume> own, List<FileSystem> others) {
     @Nullable String problem(List<Volume> wanted) {
       Set<Integer> numbers = new HashSet<>();
       for (Volume volume : wanted) {
@@ -191,6 +181,7 @@ final class VolumeRules {
 
     private @Nullable String validateAdded(Volume added) {
       int number = added.getNumber();
+      int highest = own.keySet().stream().mapToInt(used -> used).max().orElse(0);
       if (number > highest && number <= NUMBER_MAX) {
         return usedElsewhere(added);
       }

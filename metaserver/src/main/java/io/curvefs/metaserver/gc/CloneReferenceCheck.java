@@ -21,14 +21,8 @@ import java.util.Objects;
  * group to a file in another. So a second round of requests checks that no group has gained shared
  * objects.
  */
-final class CloneReferenceCheck {
+record CloneReferenceCheck(GroupLeaderClient groups) {
   private static final int SLICES_PER_REQUEST = 5000;
-
-  private final GroupLeaderClient groups;
-
-  CloneReferenceCheck(GroupLeaderClient groups) {
-    this.groups = groups;
-  }
 
   /**
    * Returns the subset of the objects that is still referenced.

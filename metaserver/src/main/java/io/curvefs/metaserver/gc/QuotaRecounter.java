@@ -36,15 +36,9 @@ import org.jspecify.annotations.Nullable;
  * another tree. Subdirectories are then recounted by their own groups. Crash-safe: the remaining
  * work is recorded in the rows.
  */
-final class QuotaRecounter {
+record QuotaRecounter(GroupLeaderClient groups) {
   private static final int DIRECTORIES_PER_STEP = 100;
   private static final int NAMES_PER_ENTRY = 500;
-
-  private final GroupLeaderClient groups;
-
-  QuotaRecounter(GroupLeaderClient groups) {
-    this.groups = groups;
-  }
 
   /**
    * Recounts a batch of a group's directories.

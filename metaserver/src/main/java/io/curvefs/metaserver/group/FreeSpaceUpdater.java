@@ -27,14 +27,7 @@ import org.jspecify.annotations.Nullable;
  * Updates the leader's free space with the outcome of log entries that affect it. An entry with an
  * unknown outcome ends the term, which discards the free-space state.
  */
-final class FreeSpaceUpdater {
-  private final FreeBlockAllocator space;
-  private final RowView rows;
-
-  FreeSpaceUpdater(FreeBlockAllocator space, RowView rows) {
-    this.space = space;
-    this.rows = rows;
-  }
+record FreeSpaceUpdater(FreeBlockAllocator space, RowView rows) {
 
   /**
    * Returns a future that completes with the same outcome after the free space has been updated.

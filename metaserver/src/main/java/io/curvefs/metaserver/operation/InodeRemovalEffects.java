@@ -9,16 +9,7 @@ import io.curvefs.proto.RemoveDirectory;
 import io.curvefs.proto.Trashed;
 
 /** Builds the effect on an inode whose directory entry is removed by any operation. */
-final class InodeRemovalEffects {
-  private final InodeId inode;
-  private final InodeId parent;
-  private final ByteString name;
-
-  InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
-    this.inode = inode;
-    this.parent = parent;
-    this.name = name;
-  }
+record InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
 
   /** Returns the effect that removes one link of a file, possibly the last. */
   Effect.Builder ofFile(MutationPlanningContext context) throws ErrorCodeException {

@@ -50,45 +50,24 @@ import org.jspecify.annotations.Nullable;
  * Executes namespace changes optimistically. A request is planned on the current rows, and its
  * effects carry the plan's preconditions. If one fails, the state has changed and the request is
  * replanned. Thread-safe.
+ *
+ * @param readers the executor for large reads
+ * @param transactionThreads the executor for changes that wait for other groups; its threads are
+ *     mostly blocked
  */
-final class MutationService {
+record MutationService(
+    PartitionPlacement placement,
+    SessionAdmission admission,
+    TransactionDriver transactions,
+    Executor readers,
+    Executor transactionThreads,
+    BlockGroupAcquirer supply,
+    ScheduledExecutorService timer) {
   /** Delay before a request checks again whether a transaction has released its rows. */
   private static final int LOCKED_PAUSE_MICROS = 500;
 
   /** Empty lease information, for changes whose leases were all recalled beforehand. */
   private static final ChangeLeaseInfo NO_LEASE_INFO = new ChangeLeaseInfo(List.of(), 0, List.of());
-
-  private final PartitionPlacement placement;
-  private final SessionAdmission admission;
-  private final TransactionDriver transactions;
-  private final Executor readers;
-  private final Executor transactionThreads;
-  private final BlockGroupAcquirer supply;
-  private final ScheduledExecutorService timer;
-
-  /**
-   * Creates the service.
-   *
-   * @param readers the executor for large reads
-   * @param transactionThreads the executor for changes that wait for other groups; its threads are
-   *     mostly blocked
-   */
-  MutationService(
-      PartitionPlacement placement,
-      SessionAdmission admission,
-      TransactionDriver transactions,
-      Executor readers,
-      Executor transactionThreads,
-      BlockGroupAcquirer supply,
-      ScheduledExecutorService timer) {
-    this.placement = placement;
-    this.admission = admission;
-    this.transactions = transactions;
-    this.readers = readers;
-    this.transactionThreads = transactionThreads;
-    this.supply = supply;
-    this.timer = timer;
-  }
 
   CompletableFuture<MutateReply> handle(
       MetadataRaftGroup group, MutateRequest request, Deadline deadline) {

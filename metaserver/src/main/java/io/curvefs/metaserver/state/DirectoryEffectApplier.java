@@ -20,34 +20,17 @@ import io.curvefs.proto.ReplaceDentry;
  * Applies effects to directory entries, and updates the directory's entry count, link count and
  * timestamps with them.
  */
-final class DirectoryEffectApplier {
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final TrashTable trash;
-  private final QuotaEffectApplier quotas;
-  private final TransactionLocks.LockCheck locks;
-  private final NamespaceRows namespace;
-
-  DirectoryEffectApplier(
-      WriteSet rows,
-      int fileSystem,
-      InodeRowUpdater inodes,
-      TrashTable trash,
-      QuotaEffectApplier quotas,
-      TransactionLocks.LockCheck locks) {
-    this.quotas = quotas;
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.trash = trash;
-    this.locks = locks;
-    this.namespace = new NamespaceRows(rows, fileSystem);
-  }
+record DirectoryEffectApplier(
+    WriteSet rows,
+    int fileSystem,
+    InodeRowUpdater inodes,
+    TrashTable trash,
+    QuotaEffectApplier quotas,
+    TransactionLocks.LockCheck locks) {
 
   void insert(InsertDentry insert) throws StalePlanException {
     Inode.Builder parent = unlockedDirectory(insert.getParent());
-    if (namespace.dentry(new InodeId(insert.getParent()), insert.getName()) != null) {
+    if (inodes.namespace().dentry(new InodeId(insert.getParent()), insert.getName()) != null) {
       throw StalePlanException.conflict("the name is taken");
     }
     put(insert.getParent(), insert.getName(), insert.getChild(), insert.getType());
@@ -125,7 +108,7 @@ final class DirectoryEffectApplier {
   }
 
   private void require(long parent, ByteString name, long child) throws StalePlanException {
-    Dentry dentry = namespace.dentry(new InodeId(parent), name);
+    Dentry dentry = inodes.namespace().dentry(new InodeId(parent), name);
     if (dentry == null || dentry.getChild() != child) {
       throw StalePlanException.conflict("the name is another's");
     }

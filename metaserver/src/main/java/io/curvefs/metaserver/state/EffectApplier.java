@@ -51,7 +51,7 @@ final class EffectApplier {
     InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, logIndex, era);
     this.trash = new TrashTable(rows, fileSystem, table);
     this.session = session;
-    this.quotas = new QuotaEffectApplier(rows, fileSystem, table, logIndex);
+    this.quotas = new QuotaEffectApplier(rows, fileSystem, table);
     this.directories = new DirectoryEffectApplier(rows, fileSystem, table, trash, quotas, locks);
     this.entries = new NewEntryEffects(rows, fileSystem, table, directories, era);
     this.inodes = new InodeEffectApplier(rows, fileSystem, table, trash);

@@ -25,28 +25,13 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Applies effects to a file's attributes and data. */
-final class FileEffectApplier {
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final VolumeBlockEffectApplier blocks;
-  private final ChunkTable chunks;
-  private final Timestamp time;
-
-  FileEffectApplier(
-      WriteSet rows,
-      int fileSystem,
-      InodeRowUpdater inodes,
-      VolumeBlockEffectApplier blocks,
-      ChunkTable chunks,
-      Timestamp time) {
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.blocks = blocks;
-    this.chunks = chunks;
-    this.time = time;
-  }
+record FileEffectApplier(
+    WriteSet rows,
+    int fileSystem,
+    InodeRowUpdater inodes,
+    VolumeBlockEffectApplier blocks,
+    ChunkTable chunks,
+    Timestamp time) {
 
   void setAttributes(SetAttributes set) throws StalePlanException {
     Inode.Builder inode = inodes.existing(set.getInode());
@@ -96,8 +81,7 @@ final class FileEffectApplier {
       dropDataAfter(inode, length, extentsMax);
     }
     if (length <= inode.getLength() && inode.getExtras().getPromisedCount() > 0) {
-      PreallocatedRanges.set(
-          new NamespaceRows(rows, fileSystem), inode, length, Long.MAX_VALUE, false);
+      PreallocatedRanges.set(inodes.namespace(), inode, length, Long.MAX_VALUE, false);
     }
     inode.setLength(length);
   }
@@ -107,7 +91,7 @@ final class FileEffectApplier {
     FileSpan span = promise.getSpan();
     long lengthBefore = inode.getLength();
     PreallocatedRanges.set(
-        new NamespaceRows(rows, fileSystem),
+        inodes.namespace(),
         inode,
         span.getBegin(),
         span.getEnd(),
@@ -121,8 +105,7 @@ final class FileEffectApplier {
 
   /** Marks chunks as shared. Changes nothing that a mount may have cached. */
   void share(ShareChunks share) throws StalePlanException {
-    NamespaceRows namespace = new NamespaceRows(rows, fileSystem);
-    Inode inode = namespace.inode(new InodeId(share.getInode()));
+    Inode inode = inodes.namespace().inode(new InodeId(share.getInode()));
     if (inode == null) {
       if (share.getIfExists()) {
         return;
@@ -130,7 +113,7 @@ final class FileEffectApplier {
       throw StalePlanException.conflict("no inode " + share.getInode());
     }
     for (int index : share.getIndexesList()) {
-      Chunk chunk = namespace.chunk(inode, index);
+      Chunk chunk = inodes.namespace().chunk(inode, index);
       if (chunk != null && !chunk.getShared()) {
         Chunk.Builder shared = chunk.toBuilder().setShared(true);
         rows.put(RowKeys.chunk(fileSystem, inode.getId(), index), shared);
@@ -175,8 +158,7 @@ final class FileEffectApplier {
         inode.getJournalMarksList(), commit.getStagedList())) {
       throw StalePlanException.conflict("committed already, or dropped");
     }
-    if (commit.getRepeated()
-        && !new NamespaceRows(rows, fileSystem).isSafeToRetry(inode.build(), commit)) {
+    if (commit.getRepeated() && !inodes.namespace().isSafeToRetry(inode.build(), commit)) {
       throw StalePlanException.conflict("changed since it was sent first");
     }
     JournalCommitWatermarks.raise(inode, commit.getStagedList());

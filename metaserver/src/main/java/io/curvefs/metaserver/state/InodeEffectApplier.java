@@ -14,22 +14,10 @@ import io.curvefs.proto.SetXattr;
 import io.curvefs.slice.ImportedFiles;
 
 /** Applies effects to an inode's existence, link count and extended attributes. */
-final class InodeEffectApplier {
+record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes, TrashTable trash) {
   private static final int PERMISSIONS = 0777;
   private static final int SETGID = 02000;
   private static final byte[] EMPTY_VALUE = new byte[0];
-
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final TrashTable trash;
-
-  InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes, TrashTable trash) {
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.trash = trash;
-  }
 
   void insert(InsertInode insert) throws StalePlanException {
     inodes.insert(insert.getInode());
@@ -65,7 +53,7 @@ final class InodeEffectApplier {
     }
     if (change.getDelta() == 0 && inode.getExtras().getTreesCount() > 0) {
       // A rename. If the inode moves under a quota, the next effect charges it.
-      new QuotaEffectApplier(rows, fileSystem, inodes, inodes.logIndex())
+      new QuotaEffectApplier(rows, fileSystem, inodes)
           .setTrees(SetTrees.newBuilder().setInode(inode.getId()).build());
     }
   }

@@ -292,6 +292,10 @@ final class InodeRowUpdater {
     rows.put(RowKeys.partition(fileSystem, new InodeId(inode).partition()), partition);
   }
 
+  NamespaceRows namespace() {
+    return namespace;
+  }
+
   long logIndex() {
     return logIndex;
   }

@@ -21,14 +21,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Typed read access to one file system's rows in one group. As thread-safe as the underlying view.
  */
-public final class NamespaceRows {
-  private final RowView view;
-  private final int fileSystem;
-
-  public NamespaceRows(RowView view, int fileSystem) {
-    this.view = view;
-    this.fileSystem = fileSystem;
-  }
+public record NamespaceRows(RowView view, int fileSystem) {
 
   public @Nullable Inode inode(InodeId id) {
     return view.get(RowKeys.inode(fileSystem, id.value()), Inode.parser());

@@ -18,27 +18,13 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** Applies a batch of new entries: their names, inodes, chunks and extended attributes. */
-final class NewEntryEffects {
+record NewEntryEffects(
+    WriteSet rows,
+    int fileSystem,
+    InodeRowUpdater inodes,
+    DirectoryEffectApplier directories,
+    int era) {
   private static final int PERMISSION_BITS = 07777;
-
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final DirectoryEffectApplier directories;
-  private final int era;
-
-  NewEntryEffects(
-      WriteSet rows,
-      int fileSystem,
-      InodeRowUpdater inodes,
-      DirectoryEffectApplier directories,
-      int era) {
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.directories = directories;
-    this.era = era;
-  }
 
   void insert(InsertEntries insert) throws StalePlanException {
     String poolSet = directories.insert(insert).getPoolSet();

@@ -19,20 +19,7 @@ import java.util.List;
  * own. Invariant: a directory with a child that violates this has a recount row. The effects have
  * no preconditions that can fail, so a transaction can include them without locking.
  */
-final class QuotaEffectApplier {
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final long logIndex;
-  private final NamespaceRows namespace;
-
-  QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes, long logIndex) {
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.logIndex = logIndex;
-    this.namespace = new NamespaceRows(rows, fileSystem);
-  }
+record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
 
   void setQuota(SetQuota set) throws StalePlanException {
     Inode.Builder directory = inodes.existingDirectory(set.getDirectory());
@@ -47,7 +34,7 @@ final class QuotaEffectApplier {
   }
 
   void setTrees(SetTrees set) throws StalePlanException {
-    Inode found = namespace.inode(new InodeId(set.getInode()));
+    Inode found = inodes.namespace().inode(new InodeId(set.getInode()));
     if (found != null && isAtExpectedLocation(found, set)) {
       Inode.Builder inode = found.toBuilder();
       if (updateTrees(inode, set.getTreesList())) {
@@ -66,7 +53,7 @@ final class QuotaEffectApplier {
     if (set.getName().isEmpty()) {
       return set.getVersion() == 0 || set.getVersion() == inode.getVersion();
     }
-    Dentry dentry = namespace.dentry(new InodeId(set.getParent()), set.getName());
+    Dentry dentry = inodes.namespace().dentry(new InodeId(set.getParent()), set.getName());
     return dentry != null && dentry.getChild() == inode.getId();
   }
 
@@ -111,6 +98,6 @@ final class QuotaEffectApplier {
   private void recount(long directory) {
     rows.put(
         RowKeys.recount(fileSystem, directory),
-        Recount.newBuilder().setDirectory(directory).setNumber(logIndex));
+        Recount.newBuilder().setDirectory(directory).setNumber(inodes.logIndex()));
   }
 }

@@ -28,14 +28,7 @@ import org.jspecify.annotations.Nullable;
  * Applies the server-initiated log entries that change volume space. Entries for a file system that
  * is not in this group have no effect.
  */
-final class SpaceEntryApplier {
-  private final WriteSet rows;
-  private final long logIndex;
-
-  SpaceEntryApplier(WriteSet rows, long logIndex) {
-    this.rows = rows;
-    this.logIndex = logIndex;
-  }
+record SpaceEntryApplier(WriteSet rows, long logIndex) {
 
   Outcome hold(HoldBlockGroups hold) throws StalePlanException {
     VolumeSpaceTable space = requireTable(hold.getFileSystem());

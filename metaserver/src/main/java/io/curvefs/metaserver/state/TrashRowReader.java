@@ -18,18 +18,8 @@ import org.jspecify.annotations.Nullable;
  * Read access to a group's rows about one file system's trash. As thread-safe as the underlying
  * view.
  */
-public final class TrashRowReader {
+public record TrashRowReader(RowView view, int fileSystem) {
   private static final int PARTITIONS_MAX = 100_000;
-
-  private final RowView view;
-  private final int fileSystem;
-  private final NamespaceRows namespace;
-
-  public TrashRowReader(RowView view, int fileSystem) {
-    this.view = view;
-    this.fileSystem = fileSystem;
-    this.namespace = new NamespaceRows(view, fileSystem);
-  }
 
   /** Returns the pool set that holds the blocks of a file in the trash. */
   public static String poolSet(InodeOrBuilder inode) {
@@ -108,7 +98,8 @@ public final class TrashRowReader {
   }
 
   private void add(ReadReply.Builder reply, Row name) {
-    Inode inode = namespace.inode(new InodeId(RowKeys.inodeOfTrashed(name.key())));
+    Inode inode =
+        new NamespaceRows(view, fileSystem).inode(new InodeId(RowKeys.inodeOfTrashed(name.key())));
     if (inode == null) {
       throw new IllegalStateException("in the trash by name alone");
     }

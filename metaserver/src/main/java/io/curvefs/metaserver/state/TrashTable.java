@@ -15,20 +15,8 @@ import io.curvefs.proto.Trashed;
  * removal time, and is included in its partition's counters. It leaves the trash by being restored
  * or by becoming an orphan.
  */
-final class TrashTable {
+record TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
   private static final byte[] EMPTY_VALUE = new byte[0];
-
-  private final WriteSet rows;
-  private final int fileSystem;
-  private final InodeRowUpdater inodes;
-  private final NamespaceRows namespace;
-
-  TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
-    this.rows = rows;
-    this.fileSystem = fileSystem;
-    this.inodes = inodes;
-    this.namespace = new NamespaceRows(rows, fileSystem);
-  }
 
   void add(Inode.Builder inode, Trashed trashed) throws StalePlanException {
     inode.setNlink(0).setTrashed(trashed);
@@ -62,7 +50,7 @@ final class TrashTable {
 
   void empty(EmptyTrash empty) throws StalePlanException {
     for (long id : empty.getInodesList()) {
-      Inode known = namespace.inode(new InodeId(id));
+      Inode known = inodes.namespace().inode(new InodeId(id));
       if (known != null && known.hasTrashed() && known.getTrashed().getTime() <= empty.getUntil()) {
         Inode.Builder inode = known.toBuilder();
         takeOut(inode);

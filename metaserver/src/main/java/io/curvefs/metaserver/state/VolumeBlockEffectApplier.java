@@ -17,31 +17,15 @@ import java.util.List;
 /**
  * Applies effects to the blocks of files on volumes. A block removed from a file is quarantined in
  * the same entry, so it is neither leaked nor reused while a client may still read it.
+ *
+ * @param session the requesting session, or 0 if none
  */
-final class VolumeBlockEffectApplier {
-  private final int session;
-  private final InodeRowUpdater inodes;
-  private final VolumeSpaceTable space;
-  private final ChunkTable chunks;
-  private final Timestamp time;
-
-  /**
-   * Creates the applier for one entry.
-   *
-   * @param session the requesting session, or 0 if none
-   */
-  VolumeBlockEffectApplier(
-      int session,
-      InodeRowUpdater inodes,
-      VolumeSpaceTable space,
-      ChunkTable chunks,
-      Timestamp time) {
-    this.session = session;
-    this.inodes = inodes;
-    this.space = space;
-    this.chunks = chunks;
-    this.time = time;
-  }
+record VolumeBlockEffectApplier(
+    int session,
+    InodeRowUpdater inodes,
+    VolumeSpaceTable space,
+    ChunkTable chunks,
+    Timestamp time) {
 
   void reserve(ReserveBlocks reserve) throws StalePlanException {
     space.requireFileSystem();

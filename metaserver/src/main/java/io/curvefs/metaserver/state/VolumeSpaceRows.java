@@ -17,15 +17,7 @@ import org.jspecify.annotations.Nullable;
  * Read access to a group's rows about one file system's volume space. As thread-safe as the
  * underlying view.
  */
-public final class VolumeSpaceRows {
-
-  private final RowView view;
-  private final int fileSystem;
-
-  public VolumeSpaceRows(RowView view, int fileSystem) {
-    this.view = view;
-    this.fileSystem = fileSystem;
-  }
+public record VolumeSpaceRows(RowView view, int fileSystem) {
 
   /**
    * Whether the file system has a partition in this group. Without one, its rows no longer change.

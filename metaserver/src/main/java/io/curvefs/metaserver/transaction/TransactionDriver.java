@@ -45,33 +45,18 @@ import org.slf4j.LoggerFactory;
  * group that finds a prepared transaction queries the home group for the outcome; if the home group
  * has neither a decision nor a running driver, the transaction can never commit. Blocking; one call
  * per transaction.
+ *
+ * @param random adds jitter to the backoff of conflicting transactions
  */
-public final class TransactionDriver {
+public record TransactionDriver(
+    PartitionPlacement placement,
+    GroupLeaderClient groups,
+    TransactionFinisher finisher,
+    RandomGenerator random) {
   private static final Logger log = LoggerFactory.getLogger(TransactionDriver.class);
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 64);
   private static final Effect LOCK =
       Effect.newBuilder().setHoldRenameLock(HoldRenameLock.getDefaultInstance()).build();
-
-  private final PartitionPlacement placement;
-  private final GroupLeaderClient groups;
-  private final TransactionFinisher finisher;
-  private final RandomGenerator random;
-
-  /**
-   * Creates a driver.
-   *
-   * @param random adds jitter to the backoff of conflicting transactions
-   */
-  public TransactionDriver(
-      PartitionPlacement placement,
-      GroupLeaderClient groups,
-      TransactionFinisher finisher,
-      RandomGenerator random) {
-    this.placement = placement;
-    this.groups = groups;
-    this.finisher = finisher;
-    this.random = random;
-  }
 
   /**
    * Executes a request, retrying on conflicts.
