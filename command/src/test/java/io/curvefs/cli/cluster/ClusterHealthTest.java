@@ -96,7 +96,8 @@ class ClusterHealthTest {
               new RaftSettings(800, 3600, 0, 5_000),
               ClusterKeyConfig.OPEN);
       servers.put(
-          peer.getKey(), MetaServer.start(config, new SimpleMeterRegistry(), message -> {}));
+          peer.getKey(),
+          MetaServer.start(config, new SimpleMeterRegistry(), () -> {}, message -> {}));
     }
     await(said -> said.exit() == 0);
     ServerId third = new ServerId(3);

@@ -133,6 +133,7 @@ public final class LocalCluster implements AutoCloseable {
         MetaServer.start(
             config,
             registry,
+            () -> {},
             message -> {
               throw new IllegalStateException(message);
             },

@@ -45,16 +45,12 @@ public final class Coordinator {
       ServerReports reports,
       BalanceStepTracker balance) {}
 
-  public Coordinator(WallClock clock) {
-    this(clock, System::nanoTime);
-  }
-
   /**
-   * Creates a coordinator with a custom clock.
+   * Creates a coordinator without a replica.
    *
    * @param nanoTime the monotonic clock for server reports and balancing steps
    */
-  Coordinator(WallClock clock, LongSupplier nanoTime) {
+  public Coordinator(WallClock clock, LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     this.clock = clock;
   }

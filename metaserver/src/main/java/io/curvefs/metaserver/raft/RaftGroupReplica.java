@@ -96,7 +96,7 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
 
   /** Returns a snapshot of the current {@link #rows}. The caller must close it. */
   public ReplicaRowStore.RowSnapshot freezeRows() {
-    return store.snapshot();
+    return store.snapshot(false);
   }
 
   /** Like {@link #freezeRows}, for point lookups: the blocks that they read are cached. */

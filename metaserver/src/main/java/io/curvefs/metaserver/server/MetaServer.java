@@ -108,49 +108,37 @@ public final class MetaServer implements AutoCloseable {
    * Starts a metaserver. It serves requests when this returns, and its groups elect their leaders
    * shortly after.
    *
+   * @param waiting called if the server is listening but must wait for another server before this
+   *     returns
    * @param fatal receives a one-line message for the operator if the server later finds that it
    *     must stop
    * @throws IOException with a one-line description of the problem and the fix
    */
   public static MetaServer start(
-      MetaServerConfig config, MeterRegistry registry, Consumer<String> fatal) throws IOException {
-    return start(config, registry, fatal, System::nanoTime);
-  }
-
-  /**
-   * Like {@link #start(MetaServerConfig, MeterRegistry, Consumer)}.
-   *
-   * @param waiting called if the server is listening but must wait for another server before this
-   *     returns
-   */
-  public static MetaServer start(
       MetaServerConfig config, MeterRegistry registry, Runnable waiting, Consumer<String> fatal)
       throws IOException {
-    return new MetaServer(config, registry).started(waiting, fatal, System::nanoTime);
+    return start(config, registry, waiting, fatal, System::nanoTime);
   }
 
   /**
-   * Like {@link #start(MetaServerConfig, MeterRegistry, Consumer)}, for tests that skip the
-   * quarantine of freed blocks.
+   * Like {@link #start(MetaServerConfig, MeterRegistry, Runnable, Consumer)}, for tests that skip
+   * the quarantine of freed blocks.
    *
    * @param maintenanceClock the monotonic clock of background work
    */
   public static MetaServer start(
       MetaServerConfig config,
       MeterRegistry registry,
+      Runnable waiting,
       Consumer<String> fatal,
       LongSupplier maintenanceClock)
       throws IOException {
-    return new MetaServer(config, registry).started(() -> {}, fatal, maintenanceClock);
-  }
-
-  private MetaServer started(
-      Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock) throws IOException {
+    MetaServer server = new MetaServer(config, registry);
     try {
-      start(waiting, fatal, maintenanceClock);
-      return this;
+      server.start(waiting, fatal, maintenanceClock);
+      return server;
     } catch (IOException | RuntimeException | Error e) {
-      close();
+      server.close();
       throw e;
     }
   }
@@ -204,7 +192,7 @@ public final class MetaServer implements AutoCloseable {
                 config.raft(),
                 fatal));
     metrics.gauge("curvefs.store.block.cache.bytes", resources::blockCacheBytes);
-    Coordinator coordinator = new Coordinator(WallClock.SYSTEM);
+    Coordinator coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
     metrics.gauge("curvefs.sessions", coordinator::sessions);
     HostedGroups hosted =
         closeOnShutdown(

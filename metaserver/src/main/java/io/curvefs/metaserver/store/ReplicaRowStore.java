@@ -172,17 +172,9 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
    * Takes a snapshot of the rows without blocking writes. Close it promptly, because it keeps old
    * rows on disk.
    *
+   * @param fillCache whether to cache the blocks that are read, as point lookups need
    * @throws IllegalStateException if the store is closed; reading the snapshot also throws it once
    *     the store is closed or restored
-   */
-  public RowSnapshot snapshot() {
-    return snapshot(false);
-  }
-
-  /**
-   * Like {@link #snapshot()}.
-   *
-   * @param fillCache whether to cache the blocks that are read, as point lookups need
    */
   public RowSnapshot snapshot(boolean fillCache) {
     handleLock.readLock().lock();

@@ -144,7 +144,7 @@ abstract class CoordinatorFixture {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(WallClock.SYSTEM);
+    coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     List<GroupInfo> groups =
         List.of(GroupInfo.newBuilder().setId(1).build(), GroupInfo.newBuilder().setId(2).build());

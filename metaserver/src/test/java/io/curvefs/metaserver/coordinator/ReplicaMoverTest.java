@@ -67,7 +67,7 @@ class ReplicaMoverTest {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(WallClock.SYSTEM);
+    coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     until(() -> coordinator.leaderTerm() != null);
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");

@@ -83,7 +83,7 @@ class MembersTest {
   }
 
   private MetaServer start(MetaServerConfig config) throws IOException {
-    return MetaServer.start(config, new SimpleMeterRegistry(), ended::add);
+    return MetaServer.start(config, new SimpleMeterRegistry(), () -> {}, ended::add);
   }
 
   private MetaServerConfig alone() {

@@ -73,6 +73,7 @@ class MetaServerTest {
     return MetaServer.start(
         config,
         registry,
+        () -> {},
         message -> {
           throw new IllegalStateException(message);
         });
