@@ -85,13 +85,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
   }
 
   private static CacheCluster checked(PutCacheClusterRequest request) throws ErrorCodeException {
-    if (!CoordinatorJobRunner.NAME.matcher(request.getName()).matches()) {
-      throw bad(
-          "'"
-              + request.getName()
-              + "' is not a valid memcached cluster name: use 1 to 63 lower-case letters, digits"
-              + " and inner hyphens");
-    }
+    CoordinatorJobRunner.requireValidName(request.getName(), "memcached cluster");
     List<CacheServer> servers = request.getServersList();
     if (servers.isEmpty() || servers.size() > SERVERS_MAX) {
       throw bad(

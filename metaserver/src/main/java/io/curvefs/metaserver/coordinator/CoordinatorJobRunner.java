@@ -32,11 +32,13 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -62,7 +64,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   private static final int PARTITIONS_MIN = 12;
 
   /** Usable as a directory name, in a URL and in an object key. */
-  static final Pattern NAME = Pattern.compile("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?");
+  private static final Pattern NAME = Pattern.compile("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?");
 
   private final Coordinator coordinator;
   private final JobStepRunner steps;
@@ -217,16 +219,9 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   private void make(LeaderTerm leaderTerm, CreateFsRequest request) throws IOException {
-    if (!NAME.matcher(request.getName()).matches()) {
-      throw new ErrorCodeException(
-          ErrorCode.BAD_REQUEST,
-          "'"
-              + request.getName()
-              + "' is not a valid file system name: use 1 to 63 lower-case letters, digits and"
-              + " inner hyphens");
-    }
+    requireValidName(request.getName(), "file system");
     CoordinatorService.validateTrashSeconds(request.getTrashSeconds());
-    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    CoordinatorTables tables = readTables();
     if (request.hasVolumeStorage() && request.hasObjectStore()) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST,
@@ -281,6 +276,21 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     makePartitions(leaderTerm, wanted.toBuilder().setId(outcome.getId()).build());
   }
 
+  /** Returns why a name is not valid for this kind of thing, or null if it is. */
+  static @Nullable String nameProblem(String name, String kind) {
+    return NAME.matcher(name).matches()
+        ? null
+        : "'%s' is not a valid %s name: use 1 to 63 lower-case letters, digits and inner hyphens"
+            .formatted(name, kind);
+  }
+
+  static void requireValidName(String name, String kind) throws ErrorCodeException {
+    String problem = nameProblem(name, kind);
+    if (problem != null) {
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, problem);
+    }
+  }
+
   /**
    * Rejects a duplicate UUID: two file systems with the same object prefix would delete each
    * other's objects.
@@ -320,7 +330,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
 
   private void changeReadOnlyKeys(LeaderTerm leaderTerm, SetReadOnlyKeysRequest request)
       throws IOException {
-    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    CoordinatorTables tables = readTables();
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
     if (!request.hasKeys() && !fileSystem.hasReadOnlyKeys()) {
       return; // nothing to remove, so the format version stays
@@ -356,7 +366,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
   private void release(LeaderTerm leaderTerm, String name, UnownedBucketMarker parked)
       throws IOException {
-    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    CoordinatorTables tables = readTables();
     FileSystem fileSystem = tables.requireFileSystem(name);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     if (parked.equals(UnownedBucketMarker.of(fileSystem))) {
@@ -434,7 +444,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
 
   private void setObjectStore(LeaderTerm leaderTerm, String address, ObjectStoreUpdate next)
       throws IOException {
-    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    CoordinatorTables tables = readTables();
     FileSystem fileSystem = addressed(tables, address);
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
@@ -522,7 +532,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   private CoordinateReply beginDelete(LeaderTerm leaderTerm, String address) throws IOException {
-    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    CoordinatorTables tables = readTables();
     FileSystem fileSystem = addressed(tables, address);
     String name = fileSystem.getName();
     CoordinatorOutcome outcome =
@@ -556,10 +566,14 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
             .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
   }
 
+  private CoordinatorTables readTables() throws IOException {
+    return JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+  }
+
   /** Runs a job, or joins the one already in flight under the same key. */
   private CompletableFuture<CoordinateReply> runDeduplicated(
       Object key, JobStepRunner.RetryableTask job) {
-    ReplySupplier done =
+    Callable<CoordinateReply> done =
         () -> {
           job.run();
           return CoordinateReply.getDefaultInstance();
@@ -570,17 +584,12 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     return reply;
   }
 
-  @FunctionalInterface
-  private interface ReplySupplier {
-    CoordinateReply get() throws IOException;
-  }
-
-  private CompletableFuture<CoordinateReply> onThread(ReplySupplier job) {
+  private CompletableFuture<CoordinateReply> onThread(Callable<CoordinateReply> job) {
     return CompletableFuture.supplyAsync(
         () -> {
           try {
-            return job.get();
-          } catch (IOException e) {
+            return job.call();
+          } catch (Exception e) {
             throw new CompletionException(e);
           }
         },

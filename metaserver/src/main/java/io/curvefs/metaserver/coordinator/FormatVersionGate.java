@@ -4,7 +4,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ServerInfo;
-import java.util.Set;
 
 /** Keeps the features of format version 6 and metaservers without them out of the same cluster. */
 public final class FormatVersionGate {
@@ -21,16 +20,7 @@ public final class FormatVersionGate {
   static CoordinatorChange.Builder raising(
       CoordinatorChange.Builder change, CoordinatorTables tables, String what)
       throws ErrorCodeException {
-    ServerJoinLeaveHandler.requireAll(tables, ServerFeatures.FORMAT_6, what);
-    Set<Integer> unregistered = tables.serversWithout(ServerFeatures.FORMAT_6);
-    if (!unregistered.isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          what
-              + " only when all metaservers have reported their version: start those with the ids "
-              + unregistered
-              + " first");
-    }
+    ServerJoinLeaveHandler.requireAllReported(tables, ServerFeatures.FORMAT_6, what);
     return change.setFormatVersion(VERSION_6);
   }
 

@@ -18,7 +18,6 @@ import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.slice.ImportSources;
 import java.security.SecureRandom;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -119,15 +118,8 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
   }
 
   private static void requireSupport(CoordinatorTables tables) throws ErrorCodeException {
-    ServerJoinLeaveHandler.requireAll(tables, ServerFeatures.IMPORTS, "files can be imported");
-    Set<Integer> unregistered = tables.serversWithout(ServerFeatures.IMPORTS);
-    if (!unregistered.isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          "files can be imported only when all metaservers have reported their version: start those with the ids "
-              + unregistered
-              + " first");
-    }
+    ServerJoinLeaveHandler.requireAllReported(
+        tables, ServerFeatures.IMPORTS, "files can be imported");
   }
 
   /** Rejects a source among a file system's own objects, which garbage collection deletes. */

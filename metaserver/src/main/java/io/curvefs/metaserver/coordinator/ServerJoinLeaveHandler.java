@@ -11,6 +11,7 @@ import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.LeaderClient;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
@@ -56,6 +57,21 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
       throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,
           what + " only when all metaservers run this version: upgrade " + older + " first");
+    }
+  }
+
+  /** Like {@link #requireAll}, but also rejects it while a member has never registered. */
+  static void requireAllReported(CoordinatorTables tables, int feature, String what)
+      throws ErrorCodeException {
+    requireAll(tables, feature, what);
+    Set<Integer> unregistered = tables.serversWithout(feature);
+    if (!unregistered.isEmpty()) {
+      throw new ErrorCodeException(
+          ErrorCode.WRONG_STATE,
+          what
+              + " only when all metaservers have reported their version: start those with the ids "
+              + unregistered
+              + " first");
     }
   }
 

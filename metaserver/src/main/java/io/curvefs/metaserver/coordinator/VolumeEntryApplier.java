@@ -17,6 +17,7 @@ import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeAllotment;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -91,7 +92,7 @@ final class VolumeEntryApplier {
    * group has not grown.
    */
   private static void markGrown(FileSystem fileSystem, Volume before, WriteSet rows) {
-    if (before.getBlocks() % VolumeRules.GROUP_BLOCKS == 0) {
+    if (before.getBlocks() % VolumeLayout.GROUP_BLOCKS == 0) {
       return;
     }
     long last = VolumeRules.address(before.getNumber(), VolumeRules.groups(before) - 1);

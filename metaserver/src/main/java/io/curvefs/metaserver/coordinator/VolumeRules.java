@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeUri;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -18,9 +19,6 @@ import org.jspecify.annotations.Nullable;
  * includes the fix.
  */
 final class VolumeRules {
-  /** Number of blocks in a full block group. The last group of a volume may be shorter. */
-  static final int GROUP_BLOCKS = 1 << 15;
-
   static final int NUMBER_MAX = Short.MAX_VALUE;
 
   /**
@@ -34,14 +32,13 @@ final class VolumeRules {
   static final int QUARANTINE_SECONDS_MAX = 7 * 24 * 3600;
 
   private static final int NUMBER_SHIFT = 48;
-  private static final long BLOCKS_MAX = (long) Integer.MAX_VALUE * GROUP_BLOCKS;
   private static final Pattern URI = Pattern.compile("[!-+\\--~]{1,1024}");
 
   private VolumeRules() {}
 
   /** The address of a block group's first block. */
   static long address(int volume, long group) {
-    return (long) volume << NUMBER_SHIFT | group * GROUP_BLOCKS;
+    return (long) volume << NUMBER_SHIFT | group * VolumeLayout.GROUP_BLOCKS;
   }
 
   static int numberOf(long address) {
@@ -50,16 +47,17 @@ final class VolumeRules {
 
   /** Returns the index, within its volume, of the block group that contains the address. */
   static long groupOf(long address) {
-    return (address & (1L << NUMBER_SHIFT) - 1) / GROUP_BLOCKS;
+    return (address & (1L << NUMBER_SHIFT) - 1) / VolumeLayout.GROUP_BLOCKS;
   }
 
   /** Returns the number of block groups of a volume, including a partial last one. */
   static long groups(Volume volume) {
-    return (volume.getBlocks() + GROUP_BLOCKS - 1) / GROUP_BLOCKS;
+    return (volume.getBlocks() + VolumeLayout.GROUP_BLOCKS - 1) / VolumeLayout.GROUP_BLOCKS;
   }
 
   static int groupBlocks(Volume volume, long group) {
-    return (int) Math.min(GROUP_BLOCKS, volume.getBlocks() - group * GROUP_BLOCKS);
+    return (int)
+        Math.min(VolumeLayout.GROUP_BLOCKS, volume.getBlocks() - group * VolumeLayout.GROUP_BLOCKS);
   }
 
   /**
@@ -164,16 +162,14 @@ final class VolumeRules {
       if (volume.getUuid().isEmpty()) {
         return "volume " + uri + " has no UUID: format it first";
       }
-      if (!CoordinatorJobRunner.NAME.matcher(volume.getPoolSet()).matches()) {
-        return "'"
-            + volume.getPoolSet()
-            + "' is not a valid pool set name: use 1 to 63 lower-case letters, digits and"
-            + " inner hyphens";
+      String nameProblem = CoordinatorJobRunner.nameProblem(volume.getPoolSet(), "pool set");
+      if (nameProblem != null) {
+        return nameProblem;
       }
-      if (volume.getBlocks() < 1 || volume.getBlocks() > BLOCKS_MAX) {
+      if (volume.getBlocks() < 1 || volume.getBlocks() > VolumeLayout.BLOCKS_MAX) {
         return ("volume %s has %s blocks of 4 KiB, but must have 1 to %s: use a device of"
                 + " another size")
-            .formatted(uri, Long.toUnsignedString(volume.getBlocks()), BLOCKS_MAX);
+            .formatted(uri, Long.toUnsignedString(volume.getBlocks()), VolumeLayout.BLOCKS_MAX);
       }
       Volume before = own.get(volume.getNumber());
       return before == null ? validateAdded(volume) : validateChanged(before, volume);

@@ -22,6 +22,7 @@ import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.VolumeLayout;
 import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -36,7 +37,7 @@ import org.junit.jupiter.api.Test;
 
 /** The rows of volumes and of block groups that are given out; no raft. */
 class VolumeEntryApplierTest {
-  private static final int GROUP = VolumeRules.GROUP_BLOCKS;
+  private static final int GROUP = VolumeLayout.GROUP_BLOCKS;
 
   private final MemoryRows rows = new MemoryRows();
   private final List<LogEntry> log = new ArrayList<>();
