@@ -38,9 +38,7 @@ final class CommitBlocksOperation {
     if (commit.hasBasedOn() && commit.getBasedOn() != inode.getDataVersion()) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
-    if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new ErrorCodeException(ErrorCode.EFBIG);
-    }
+    OperationChecks.requireValidLength(commit.getLength());
     List<BlockRange> ranges = ranges(commit);
     if (ranges.size() > EXTENTS_MAX || BlockRangeProtoConverter.overlap(ranges)) {
       throw new ErrorCodeException(

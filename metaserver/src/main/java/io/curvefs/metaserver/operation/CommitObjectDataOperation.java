@@ -35,9 +35,7 @@ final class CommitObjectDataOperation {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "files of this file system are on volumes");
     }
-    if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new ErrorCodeException(ErrorCode.EFBIG);
-    }
+    OperationChecks.requireValidLength(commit.getLength());
     OperationChecks.requireValidJournalBlocks(commit.getStagedList());
     if (JournalCommitWatermarks.areAlreadyApplied(
             inode.getJournalMarksList(), commit.getStagedList())

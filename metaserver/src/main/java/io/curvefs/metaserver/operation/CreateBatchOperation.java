@@ -110,9 +110,7 @@ final class CreateBatchOperation {
     if (inode.getType() == FileType.DIRECTORY) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "a batch cannot create directories");
     }
-    if (inode.getLength() < 0 || inode.getLength() > ChunkLayout.FILE_BYTES_MAX) {
-      throw new ErrorCodeException(ErrorCode.EFBIG);
-    }
+    OperationChecks.requireValidLength(inode.getLength());
     if (inode.hasExtras()) {
       SetAclOperation.check(rights(inode).build(), inode.getType());
     }

@@ -11,7 +11,6 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
-import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.InsertInode;
 
 /**
@@ -46,16 +45,7 @@ final class CreateOperation {
     return MutationPlan.builder()
         .step(
             partition, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(inode)))
-        .step(
-            parentId,
-            Effect.newBuilder()
-                .setInsertDentry(
-                    InsertDentry.newBuilder()
-                        .setParent(create.getParent())
-                        .setName(create.getName())
-                        .setChild(id)
-                        .setType(create.getType())
-                        .addAllTrees(parent.getExtras().getTreesList())))
+        .insertDentry(parentId, parent, create.getName(), id, create.getType())
         .replyValue(inode)
         .parent(parentId)
         .build();

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
@@ -12,9 +11,7 @@ final class EmptyTrashOperation {
   private EmptyTrashOperation() {}
 
   static MutationPlan plan(EmptyTrash empty) throws ErrorCodeException {
-    if (empty.getInodesCount() > INODES_MAX) {
-      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
-    }
+    OperationChecks.requireAtMost(INODES_MAX, empty.getInodesCount(), "inodes");
     for (long inode : empty.getInodesList()) {
       OperationChecks.id(inode);
     }

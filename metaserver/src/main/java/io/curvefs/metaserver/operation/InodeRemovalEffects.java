@@ -10,7 +10,6 @@ import io.curvefs.proto.Trashed;
 
 /** Builds the effect on an inode whose directory entry is removed by any operation. */
 record InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
-
   /** Returns the effect that removes one link of a file, possibly the last. */
   Effect.Builder ofFile(MutationPlanningContext context) throws ErrorCodeException {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);

@@ -7,7 +7,6 @@ import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Link;
 
 /**
@@ -45,16 +44,7 @@ final class LinkOperation {
             id,
             Effect.newBuilder()
                 .setChangeLinks(ChangeLinks.newBuilder().setInode(id.value()).setDelta(1)))
-        .step(
-            parent,
-            Effect.newBuilder()
-                .setInsertDentry(
-                    InsertDentry.newBuilder()
-                        .setParent(parent.value())
-                        .setName(link.getName())
-                        .setChild(id.value())
-                        .setType(inode.getType())
-                        .addAllTrees(directory.getExtras().getTreesList())))
+        .insertDentry(parent, directory, link.getName(), id.value(), inode.getType())
         .reply(
             id,
             inode.toBuilder()

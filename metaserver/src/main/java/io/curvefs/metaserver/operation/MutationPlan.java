@@ -1,9 +1,13 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
+import io.curvefs.proto.RemoveDentry;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -24,7 +28,6 @@ public record MutationPlan(
     @Nullable Inode replyValue,
     @Nullable InodeId replyParent,
     boolean needsRenameLock) {
-
   /** Placeholder partition that denotes the group that received the request. */
   public static final int LOCAL_GROUP = -1;
 
@@ -84,6 +87,29 @@ public record MutationPlan(
     Builder step(int partition, Effect.Builder effect) {
       steps.add(new PartitionEffect(partition, effect.build()));
       return this;
+    }
+
+    /** Adds the step that inserts an entry into {@code parent}, whose row is {@code directory}. */
+    Builder insertDentry(
+        InodeId parent, Inode directory, ByteString name, long child, FileType type) {
+      InsertDentry.Builder insert =
+          InsertDentry.newBuilder()
+              .setParent(parent.value())
+              .setName(name)
+              .setChild(child)
+              .setType(type)
+              .addAllTrees(directory.getExtras().getTreesList());
+      return step(parent, Effect.newBuilder().setInsertDentry(insert));
+    }
+
+    Builder removeDentry(InodeId parent, ByteString name, Dentry dentry) {
+      RemoveDentry.Builder remove =
+          RemoveDentry.newBuilder()
+              .setParent(parent.value())
+              .setName(name)
+              .setChild(dentry.getChild())
+              .setType(dentry.getType());
+      return step(parent, Effect.newBuilder().setRemoveDentry(remove));
     }
 
     /**

@@ -10,6 +10,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.StagedBlocks;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.BlockRange;
 import java.util.List;
 
@@ -36,6 +37,19 @@ final class OperationChecks {
       if (name.byteAt(i) == '/' || name.byteAt(i) == 0) {
         throw new ErrorCodeException(ErrorCode.EINVAL);
       }
+    }
+  }
+
+  /** Limits the number of items in a request. */
+  static void requireAtMost(int max, int count, String what) throws ErrorCodeException {
+    if (count > max) {
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + max + " " + what);
+    }
+  }
+
+  static void requireValidLength(long length) throws ErrorCodeException {
+    if (length < 0 || length > ChunkLayout.FILE_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
   }
 

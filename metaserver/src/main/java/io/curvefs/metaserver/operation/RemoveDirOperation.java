@@ -5,9 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
-import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.RemoveDir;
 
 /** rmdir(2). */
@@ -40,14 +38,6 @@ final class RemoveDirOperation {
       throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
     }
     plan.step(child, new InodeRemovalEffects(child, parent, name).ofDirectory(context))
-        .step(
-            parent,
-            Effect.newBuilder()
-                .setRemoveDentry(
-                    RemoveDentry.newBuilder()
-                        .setParent(parent.value())
-                        .setName(name)
-                        .setChild(child.value())
-                        .setType(FileType.DIRECTORY)));
+        .removeDentry(parent, name, dentry);
   }
 }

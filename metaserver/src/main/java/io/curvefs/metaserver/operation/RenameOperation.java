@@ -9,9 +9,8 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Rename;
-import java.util.List;
+import io.curvefs.proto.ReplaceDentry;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -54,15 +53,7 @@ final class RenameOperation {
       checkReplaceable(context, moved.getType() == FileType.DIRECTORY, target);
     }
     MutationPlan.Builder plan = MutationPlan.builder().reply(child, null).parent(from);
-    plan.step(
-        from,
-        Effect.newBuilder()
-            .setRemoveDentry(
-                RemoveDentry.newBuilder()
-                    .setParent(from.value())
-                    .setName(rename.getName())
-                    .setChild(child.value())
-                    .setType(moved.getType())));
+    plan.removeDentry(from, rename.getName(), moved);
     put(plan, targetDirectory, rename.getNewName(), moved, target);
     if (target != null) {
       InodeId replaced = OperationChecks.id(target.getChild());
@@ -131,28 +122,21 @@ final class RenameOperation {
       ByteString name,
       Dentry moved,
       @Nullable Dentry target) {
-    Effect.Builder effect = Effect.newBuilder();
-    List<Long> trees = directory.getExtras().getTreesList();
+    InodeId parent = new InodeId(directory.getId());
     if (target == null) {
-      effect
-          .getInsertDentryBuilder()
-          .setParent(directory.getId())
-          .setName(name)
-          .setChild(moved.getChild())
-          .setType(moved.getType())
-          .addAllTrees(trees);
-    } else {
-      effect
-          .getReplaceDentryBuilder()
-          .setParent(directory.getId())
-          .setName(name)
-          .setOldChild(target.getChild())
-          .setOldType(target.getType())
-          .setChild(moved.getChild())
-          .setType(moved.getType())
-          .addAllTrees(trees);
+      plan.insertDentry(parent, directory, name, moved.getChild(), moved.getType());
+      return;
     }
-    plan.step(new InodeId(directory.getId()), effect);
+    ReplaceDentry.Builder replace =
+        ReplaceDentry.newBuilder()
+            .setParent(directory.getId())
+            .setName(name)
+            .setOldChild(target.getChild())
+            .setOldType(target.getType())
+            .setChild(moved.getChild())
+            .setType(moved.getType())
+            .addAllTrees(directory.getExtras().getTreesList());
+    plan.step(parent, Effect.newBuilder().setReplaceDentry(replace));
   }
 
   /**

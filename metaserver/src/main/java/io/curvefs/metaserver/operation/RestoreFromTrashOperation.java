@@ -7,7 +7,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Restore;
 import io.curvefs.proto.RestoreInode;
 import java.util.HashSet;
@@ -24,9 +23,7 @@ final class RestoreFromTrashOperation {
 
   static MutationPlan plan(Restore restore, MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
-    if (restore.getInodesCount() > INODES_MAX) {
-      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
-    }
+    OperationChecks.requireAtMost(INODES_MAX, restore.getInodesCount(), "inodes");
     InodeId parent = OperationChecks.id(restore.getParent());
     Inode directory = OperationChecks.directory(context, parent);
     MutationPlan.Builder plan = MutationPlan.builder().parent(parent);
@@ -45,16 +42,7 @@ final class RestoreFromTrashOperation {
         again.setParent(parent.value());
       }
       plan.step(new InodeId(id), Effect.newBuilder().setRestoreInode(again))
-          .step(
-              parent,
-              Effect.newBuilder()
-                  .setInsertDentry(
-                      InsertDentry.newBuilder()
-                          .setParent(parent.value())
-                          .setName(name)
-                          .setChild(id)
-                          .setType(inode.getType())
-                          .addAllTrees(directory.getExtras().getTreesList())));
+          .insertDentry(parent, directory, name, id, inode.getType());
       QuotaOperation.inheritQuotas(plan, new InodeId(id), inode, directory);
     }
     return plan.build();

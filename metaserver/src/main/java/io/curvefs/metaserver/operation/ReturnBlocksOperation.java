@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Effect;
@@ -15,9 +14,7 @@ final class ReturnBlocksOperation {
   static MutationPlan plan(ReturnBlocks giveBack, MutationPlanningContext context)
       throws ErrorCodeException {
     OperationChecks.volumes(context);
-    if (giveBack.getRangesCount() > RANGES_MAX) {
-      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + RANGES_MAX + " ranges");
-    }
+    OperationChecks.requireAtMost(RANGES_MAX, giveBack.getRangesCount(), "ranges");
     for (BlockRange range : giveBack.getRangesList()) {
       OperationChecks.blocks(range.getAddress(), range.getCount());
     }

@@ -40,9 +40,7 @@ final class ShareChunksOperation {
   }
 
   private static Effect.Builder effect(ShareChunks share) throws ErrorCodeException {
-    if (share.getIndexesCount() > CHUNKS_MAX) {
-      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "more than " + CHUNKS_MAX + " chunks");
-    }
+    OperationChecks.requireAtMost(CHUNKS_MAX, share.getIndexesCount(), "chunks");
     return Effect.newBuilder().setShareChunks(share);
   }
 }

@@ -8,7 +8,6 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
-import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Unlink;
 import org.jspecify.annotations.Nullable;
 
@@ -47,15 +46,6 @@ final class UnlinkOperation {
     if (ifImported != null) {
       unlink.getChangeLinksBuilder().setIfImported(ifImported);
     }
-    plan.step(
-            parent,
-            Effect.newBuilder()
-                .setRemoveDentry(
-                    RemoveDentry.newBuilder()
-                        .setParent(parent.value())
-                        .setName(name)
-                        .setChild(child.value())
-                        .setType(dentry.getType())))
-        .step(child, unlink);
+    plan.removeDentry(parent, name, dentry).step(child, unlink);
   }
 }

@@ -135,9 +135,7 @@ record MutationService(
         }
         plan =
             MutationPlanner.plan(
-                request,
-                new LocalPlanningContext(
-                    group, leadership, placement, fileSystem, session.value(), request.getTime()));
+                request, new LocalPlanningContext(group, leadership, placement, request));
         if (plan.needsRenameLock() || !isLocal(plan)) {
           return acrossGroups(leadership);
         }

@@ -11,9 +11,9 @@ import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LookAt;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
@@ -22,8 +22,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The planner's read view when it may block on reads from other Raft groups. */
 final class CrossGroupPlanningContext extends LocalPlanningContext {
-  private final PartitionPlacement placement;
-  private final int fileSystem;
   private final GroupLeaderClient groups;
   private final Deadline deadline;
   private final boolean renameLock;
@@ -32,15 +30,11 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
       MetadataRaftGroup home,
       LeaderState leadership,
       PartitionPlacement placement,
-      int fileSystem,
-      int session,
-      Timestamp time,
+      MutateRequest request,
       GroupLeaderClient groups,
       Deadline deadline,
       boolean renameLock) {
-    super(home, leadership, placement, fileSystem, session, time);
-    this.placement = placement;
-    this.fileSystem = fileSystem;
+    super(home, leadership, placement, request);
     this.groups = groups;
     this.deadline = deadline;
     this.renameLock = renameLock;

@@ -24,6 +24,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
@@ -37,30 +38,23 @@ import org.jspecify.annotations.Nullable;
 public class LocalPlanningContext implements MutationPlanningContext {
   private final MetadataRaftGroup group;
   private final LeaderState leadership;
-  private final PartitionPlacement placement;
-  private final int fileSystem;
+  final PartitionPlacement placement;
+  final int fileSystem;
   private final int session;
   private final Timestamp time;
   private final NamespaceRows namespace;
 
-  /**
-   * Creates the view for one request.
-   *
-   * @param session the session that sent the request
-   */
   public LocalPlanningContext(
       MetadataRaftGroup group,
       LeaderState leadership,
       PartitionPlacement placement,
-      int fileSystem,
-      int session,
-      Timestamp time) {
+      MutateRequest request) {
     this.group = group;
     this.leadership = leadership;
     this.placement = placement;
-    this.fileSystem = fileSystem;
-    this.session = session;
-    this.time = time;
+    this.fileSystem = request.getTarget().getFileSystem();
+    this.session = request.getTarget().getSession();
+    this.time = request.getTime();
     this.namespace = new NamespaceRows(group.rows(), fileSystem);
   }
 

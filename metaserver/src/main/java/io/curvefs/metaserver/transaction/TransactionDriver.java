@@ -181,15 +181,7 @@ public record TransactionDriver(
       return MutationPlanner.plan(
           request,
           new CrossGroupPlanningContext(
-              home,
-              leadership,
-              placement,
-              fileSystem,
-              request.getTarget().getSession(),
-              request.getTime(),
-              groups,
-              deadline,
-              renameLock));
+              home, leadership, placement, request, groups, deadline, renameLock));
     }
 
     private Map<RaftGroupId, List<Effect>> byGroup(MutationPlan plan) throws ErrorCodeException {
