@@ -5,7 +5,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FreeChunks;
@@ -44,7 +43,7 @@ final class DeletedFileBlockReclaimer {
       int taken = 0;
       while (taken < chunks.size() && room > 0 && extents < EXTENTS_PER_STEP) {
         Row chunk = chunks.get(taken++);
-        extents += RowView.parse(chunk.value(), Chunk.parser()).getBlocksCount();
+        extents += chunk.parse(Chunk.parser()).getBlocksCount();
         free.addChunkKeys(ByteString.copyFrom(chunk.key()));
       }
       if (taken < chunks.size() || (taken > 0 && taken == room)) {

@@ -6,7 +6,6 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -207,7 +206,7 @@ final class GarbageCollector {
 
   /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
   private static GarbageBatch step(MetadataRaftGroup group, Row row) {
-    Garbage left = RowView.parse(row.value(), Garbage.parser());
+    Garbage left = row.parse(Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
     ReferencedObjectSet objects = new ReferencedObjectSet();
@@ -219,7 +218,7 @@ final class GarbageCollector {
             ? group.rows().scan(RowKeys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
             : List.of();
     for (Row chunkRow : chunks) {
-      Chunk chunk = RowView.parse(chunkRow.value(), Chunk.parser());
+      Chunk chunk = chunkRow.parse(Chunk.parser());
       chunk.getExtentsList().forEach(objects::add);
       areShared |= chunk.getShared();
       forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));

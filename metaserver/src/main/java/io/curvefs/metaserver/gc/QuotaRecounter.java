@@ -53,7 +53,7 @@ record QuotaRecounter(GroupLeaderClient groups) {
     Mutation.Builder done = Mutation.newBuilder().setFileSystem(fileSystem.getId());
     TreeUpdateBatch batch = new TreeUpdateBatch(group, fileSystem);
     for (RowView.Row row : rows) {
-      Recount recount = RowView.parse(row.value(), Recount.parser());
+      Recount recount = row.parse(Recount.parser());
       InodeId id = new InodeId(recount.getDirectory());
       Inode directory = namespace.inode(id);
       List<DirectoryEntry> names = namespace.list(id, ByteString.EMPTY, NAMES_PER_ENTRY);

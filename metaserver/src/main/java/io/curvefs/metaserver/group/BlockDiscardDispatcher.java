@@ -3,6 +3,7 @@ package io.curvefs.metaserver.group;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.proto.Discard;
 import io.curvefs.space.BlockRange;
 import java.time.Duration;
@@ -154,10 +155,7 @@ public final class BlockDiscardDispatcher {
         handed.add(
             Discard.newBuilder()
                 .setKey(entry.getKey())
-                .setRange(
-                    io.curvefs.proto.BlockRange.newBuilder()
-                        .setAddress(offer.range.address())
-                        .setCount(offer.range.count()))
+                .setRange(BlockRangeProtoConverter.message(offer.range))
                 .build());
       }
     }

@@ -28,7 +28,6 @@ import org.jspecify.annotations.Nullable;
  * unknown outcome ends the term, which discards the free-space state.
  */
 record FreeSpaceUpdater(FreeBlockAllocator space, RowView rows) {
-
   /**
    * Returns a future that completes with the same outcome after the free space has been updated.
    */

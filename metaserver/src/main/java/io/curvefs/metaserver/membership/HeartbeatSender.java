@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.FormatVersionGate;
@@ -133,13 +132,10 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       fatal.accept(String.valueOf(e.getMessage()));
     } catch (RuntimeException e) {
       Throwable cause = RpcErrors.unwrap(e);
-      if (cause instanceof ErrorCodeException refused
-          && refused.errorCode() == ErrorCode.OTHER_CLUSTER) {
-        fatal.accept(
-            "this metaserver may not join: " + refused.getMessage() + OTHER_CLUSTER_ADVICE);
-      } else if (cause instanceof ErrorCodeException refused
-          && refused.errorCode() == ErrorCode.NO_MEMBER) {
-        fatal.accept(String.valueOf(refused.getMessage()));
+      if (RpcErrors.hasCode(cause, ErrorCode.OTHER_CLUSTER)) {
+        fatal.accept("this metaserver may not join: " + cause.getMessage() + OTHER_CLUSTER_ADVICE);
+      } else if (RpcErrors.hasCode(cause, ErrorCode.NO_MEMBER)) {
+        fatal.accept(String.valueOf(cause.getMessage()));
       } else if (RpcErrors.isAuthFailure(cause) && keys.key() == null) {
         log.error(
             "the other metaservers require authentication, and this one has no cluster key."

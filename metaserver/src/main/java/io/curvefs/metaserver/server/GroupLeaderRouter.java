@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.server;
 
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.HostedGroups;
@@ -46,8 +45,7 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
    * request arrives, so it must not be lost even during a leadership transfer.
    */
   private static boolean shouldRetryOnLeader(ParticipateRequest request, Throwable failure) {
-    boolean isBusy =
-        failure instanceof ErrorCodeException refused && refused.errorCode() == ErrorCode.BUSY;
+    boolean isBusy = RpcErrors.hasCode(failure, ErrorCode.BUSY);
     return failure instanceof NotLeaderException
         || (isBusy && (request.hasFinish() || request.hasStatus()));
   }

@@ -119,9 +119,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
             index,
             mutation.getEra(),
             LockCheck.excluding(decided(mutation)));
-    for (Effect effect : mutation.getEffectsList()) {
-      applier.apply(effect);
-    }
+    applier.apply(mutation.getEffectsList());
     if (mutation.hasDecision()) {
       Decision decision = mutation.getDecision();
       rows.put(RowKeys.decision(decision.getId()), decision.toByteArray());
@@ -184,9 +182,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     EffectApplier applier =
         new EffectApplier(
             rows, fileSystem, NO_SESSION, time, index, NO_ERA, LockCheck.excluding(id));
-    for (Effect effect : prepare.getEffectsList()) {
-      applier.apply(effect);
-    }
+    applier.apply(prepare.getEffectsList());
     rows.rollback();
     for (Effect effect : prepare.getEffectsList()) {
       for (byte[] locked : TransactionLocks.keysOf(fileSystem, effect)) {
@@ -218,7 +214,8 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     TransactionId id = finish.getId();
     for (RowView.Row row : rows.scan(RowKeys.prepared(id), null, PARTS_MAX)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
-      if (finish.getCommit() && fileSystemExists(part.getFileSystem(), rows)) {
+      // The file system may be dropped while a failed client's transaction is unfinished.
+      if (finish.getCommit() && NamespaceRows.isFileSystemHere(rows, part.getFileSystem())) {
         commitPrepared(part, index, rows);
       }
       for (Effect effect : part.getEffectsList()) {
@@ -231,22 +228,12 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     return applied();
   }
 
-  /**
-   * Returns whether the file system still exists here. It may be dropped while a failed client's
-   * transaction is unfinished.
-   */
-  private static boolean fileSystemExists(int fileSystem, WriteSet rows) {
-    return !rows.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
-  }
-
   private static void commitPrepared(PreparedTransaction part, long index, WriteSet rows) {
     EffectApplier applier =
         new EffectApplier(
             rows, part.getFileSystem(), NO_SESSION, part.getTime(), index, NO_ERA, LockCheck.NONE);
     try {
-      for (Effect effect : part.getEffectsList()) {
-        applier.apply(effect);
-      }
+      applier.apply(part.getEffectsList());
     } catch (StalePlanException e) {
       throw new IllegalStateException(
           "a prepared transaction cannot be carried out: its locks did not hold", e);
@@ -333,7 +320,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       throws StalePlanException {
     int fileSystem = free.getFileSystem();
     Inode found = new NamespaceRows(rows, fileSystem).inode(new InodeId(free.getInode()));
-    if (found == null || !fileSystemExists(fileSystem, rows)) {
+    if (found == null || !NamespaceRows.isFileSystemHere(rows, fileSystem)) {
       return applied();
     }
     InodeRowUpdater inodes = new InodeRowUpdater(rows, fileSystem, time, index, NO_ERA);

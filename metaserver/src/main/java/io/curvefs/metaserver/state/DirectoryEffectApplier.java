@@ -27,7 +27,6 @@ record DirectoryEffectApplier(
     TrashTable trash,
     QuotaEffectApplier quotas,
     TransactionLocks.LockCheck locks) {
-
   void insert(InsertDentry insert) throws StalePlanException {
     Inode.Builder parent = unlockedDirectory(insert.getParent());
     if (inodes.namespace().dentry(new InodeId(insert.getParent()), insert.getName()) != null) {

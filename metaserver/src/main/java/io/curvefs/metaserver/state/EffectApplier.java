@@ -66,7 +66,13 @@ final class EffectApplier {
     return space.freed();
   }
 
-  void apply(Effect effect) throws StalePlanException {
+  void apply(List<Effect> effects) throws StalePlanException {
+    for (Effect effect : effects) {
+      apply(effect);
+    }
+  }
+
+  private void apply(Effect effect) throws StalePlanException {
     for (byte[] key : TransactionLocks.keysOf(fileSystem, effect)) {
       if (locks.isBlocked(rows, key)) {
         throw StalePlanException.locked();

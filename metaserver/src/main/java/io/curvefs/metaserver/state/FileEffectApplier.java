@@ -32,7 +32,6 @@ record FileEffectApplier(
     VolumeBlockEffectApplier blocks,
     ChunkTable chunks,
     Timestamp time) {
-
   void setAttributes(SetAttributes set) throws StalePlanException {
     Inode.Builder inode = inodes.existing(set.getInode());
     if (set.hasBasedOn()) {

@@ -12,6 +12,7 @@ import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetTrees;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.slice.ImportedFiles;
+import java.util.List;
 
 /** Applies effects to an inode's existence, link count and extended attributes. */
 record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes, TrashTable trash) {
@@ -20,7 +21,7 @@ record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes,
   private static final byte[] EMPTY_VALUE = new byte[0];
 
   void insert(InsertInode insert) throws StalePlanException {
-    inodes.insert(insert.getInode());
+    inodes.insert(List.of(insert.getInode()));
   }
 
   /**

@@ -186,10 +186,6 @@ final class InodeRowUpdater {
     put(inode.getId(), partition);
   }
 
-  void insert(Inode inode) throws StalePlanException {
-    insert(List.of(inode));
-  }
-
   /** Inserts inodes of one partition, in ascending order of their ids. */
   void insert(List<Inode> inodes) throws StalePlanException {
     long first = inodes.get(0).getId();

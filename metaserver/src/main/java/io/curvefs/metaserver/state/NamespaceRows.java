@@ -22,6 +22,12 @@ import org.jspecify.annotations.Nullable;
  * Typed read access to one file system's rows in one group. As thread-safe as the underlying view.
  */
 public record NamespaceRows(RowView view, int fileSystem) {
+  /**
+   * Whether the file system has a partition in this group. Without one, its rows no longer change.
+   */
+  static boolean isFileSystemHere(RowView view, int fileSystem) {
+    return !view.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
+  }
 
   public @Nullable Inode inode(InodeId id) {
     return view.get(RowKeys.inode(fileSystem, id.value()), Inode.parser());

@@ -60,7 +60,7 @@ public final class PagedRowScanner {
    *     instead would make their objects appear to be garbage
    */
   public static PagedRowScanner of(RowView rows, int fileSystem) throws ErrorCodeException {
-    if (rows.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty()) {
+    if (!NamespaceRows.isFileSystemHere(rows, fileSystem)) {
       throw new ErrorCodeException(
           ErrorCode.NO_SUCH_FILE_SYSTEM,
           "a Raft group has no data of this file system: 'curvefs fs list' shows whether"

@@ -20,7 +20,6 @@ import java.util.List;
  * no preconditions that can fail, so a transaction can include them without locking.
  */
 record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
-
   void setQuota(SetQuota set) throws StalePlanException {
     Inode.Builder directory = inodes.existingDirectory(set.getDirectory());
     InodeExtras.Builder extras = directory.getExtrasBuilder().clearQuota();

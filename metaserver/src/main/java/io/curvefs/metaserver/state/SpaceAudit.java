@@ -14,6 +14,7 @@ import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.allocator.Bitmap;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.ObjIntConsumer;
 
 /**
  * Checks the consistency of one file system's volume space rows: every set bit has exactly one
@@ -225,16 +226,11 @@ public final class SpaceAudit {
     }
   }
 
-  @FunctionalInterface
-  private interface TallyUpdater {
-    void add(BlockGroupTally tally, int blocks);
-  }
-
-  private void tally(BlockRange range, TallyUpdater tallying) {
+  private void tally(BlockRange range, ObjIntConsumer<BlockGroupTally> tallying) {
     for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       BlockGroupTally tally = groups.get(VolumeSpaceRows.groupOf(part.address()));
       if (tally != null) {
-        tallying.add(tally, part.count());
+        tallying.accept(tally, part.count());
       }
     }
   }

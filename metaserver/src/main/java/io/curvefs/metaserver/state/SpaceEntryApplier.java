@@ -29,7 +29,6 @@ import org.jspecify.annotations.Nullable;
  * is not in this group have no effect.
  */
 record SpaceEntryApplier(WriteSet rows, long logIndex) {
-
   Outcome hold(HoldBlockGroups hold) throws StalePlanException {
     VolumeSpaceTable space = requireTable(hold.getFileSystem());
     for (BlockGroup group : hold.getGroupsList()) {
@@ -139,7 +138,7 @@ record SpaceEntryApplier(WriteSet rows, long logIndex) {
   }
 
   private boolean isHere(byte[] key) {
-    return new VolumeSpaceRows(rows, RowKeys.fileSystemOf(key)).isFileSystemHere();
+    return NamespaceRows.isFileSystemHere(rows, RowKeys.fileSystemOf(key));
   }
 
   private VolumeSpaceTable requireTable(int fileSystem) throws StalePlanException {

@@ -21,19 +21,19 @@ public final class TransactionLocks {
     return switch (effect.getKindCase()) {
       case INSERT_DENTRY ->
           List.of(
-              dentry(
+              RowKeys.dentry(
                   fileSystem,
                   effect.getInsertDentry().getParent(),
                   effect.getInsertDentry().getName().toByteArray()));
       case REMOVE_DENTRY ->
           List.of(
-              dentry(
+              RowKeys.dentry(
                   fileSystem,
                   effect.getRemoveDentry().getParent(),
                   effect.getRemoveDentry().getName().toByteArray()));
       case REPLACE_DENTRY ->
           List.of(
-              dentry(
+              RowKeys.dentry(
                   fileSystem,
                   effect.getReplaceDentry().getParent(),
                   effect.getReplaceDentry().getName().toByteArray()));
@@ -69,10 +69,6 @@ public final class TransactionLocks {
           KIND_NOT_SET ->
           List.of(); // these change only one inode's own row and are never part of a transaction
     };
-  }
-
-  private static byte[] dentry(int fileSystem, long parent, byte[] name) {
-    return RowKeys.dentry(fileSystem, parent, name);
   }
 
   /** Determines which transactions' locks block a change. */

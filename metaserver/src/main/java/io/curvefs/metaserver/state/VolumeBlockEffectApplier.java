@@ -26,7 +26,6 @@ record VolumeBlockEffectApplier(
     VolumeSpaceTable space,
     ChunkTable chunks,
     Timestamp time) {
-
   void reserve(ReserveBlocks reserve) throws StalePlanException {
     space.requireFileSystem();
     for (BlockRange range : BlockRangeProtoConverter.of(reserve.getRangesList())) {

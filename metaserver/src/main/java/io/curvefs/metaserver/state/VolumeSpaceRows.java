@@ -18,14 +18,6 @@ import org.jspecify.annotations.Nullable;
  * underlying view.
  */
 public record VolumeSpaceRows(RowView view, int fileSystem) {
-
-  /**
-   * Whether the file system has a partition in this group. Without one, its rows no longer change.
-   */
-  boolean isFileSystemHere() {
-    return !view.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
-  }
-
   /** The address of the first block of a block group. */
   public static long groupOf(long address) {
     return address & -VolumeLayout.GROUP_BLOCKS;

@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
+import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,7 +25,6 @@ import org.jspecify.annotations.Nullable;
  * in their chunks, so code that removes a block from a chunk must quarantine it in the same entry.
  */
 final class VolumeSpaceTable {
-
   private final WriteSet rows;
   private final int fileSystem;
   private final long logIndex;
@@ -48,7 +48,7 @@ final class VolumeSpaceTable {
    * lost some rows, so nothing else may touch them.
    */
   void requireFileSystem() throws StalePlanException {
-    if (!space.isFileSystemHere()) {
+    if (!NamespaceRows.isFileSystemHere(rows, fileSystem)) {
       throw StalePlanException.conflict("file system " + fileSystem + " is not in this group");
     }
   }
@@ -222,16 +222,11 @@ final class VolumeSpaceTable {
         : Arrays.copyOf(stored, Bitmap.SEGMENT_BYTES);
   }
 
-  @FunctionalInterface
-  private interface CounterUpdater {
-    void count(HeldBlockGroup.Builder group, int blocks);
-  }
-
-  private void count(BlockRange range, CounterUpdater updater) {
+  private void count(BlockRange range, ObjIntConsumer<HeldBlockGroup.Builder> updater) {
     for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       long address = VolumeSpaceRows.groupOf(part.address());
       HeldBlockGroup.Builder group = existing(address, part).toBuilder();
-      updater.count(group, part.count());
+      updater.accept(group, part.count());
       put(address, group.build());
     }
   }

@@ -83,8 +83,7 @@ public final class BlockGroupAcquirer {
               if (supplied == BorrowResult.SOME || supplied == BorrowResult.SOON) {
                 return CompletableFuture.completedFuture(supplied);
               }
-              // Opens any newly added volumes, and returns whether the set of reachable volumes
-              // changed.
+              // A volume may have been added a moment ago.
               requesterFor(group, leadership, pool).invalidate();
               return acquireBlockGroups(group, leadership, pool, blocks)
                   .thenApply(received -> received == BorrowResult.SOME ? received : supplied);
