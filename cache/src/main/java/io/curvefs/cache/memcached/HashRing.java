@@ -30,11 +30,6 @@ final class HashRing<S> {
     this.points = points;
   }
 
-  /** The ring of these servers, in whatever order, all with the default weight. */
-  static <S> HashRing<S> of(Iterable<S> servers) {
-    return of(servers, server -> WeightedMemcachedAddress.WEIGHT_DEFAULT);
-  }
-
   /**
    * The ring of these servers, in whatever order; {@code toString} names each. A server's points
    * depend only on its own name and weight, and a larger weight only adds points, so changing one

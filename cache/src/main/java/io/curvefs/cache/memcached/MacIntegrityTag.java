@@ -38,13 +38,7 @@ final class MacIntegrityTag implements PartIntegrityTag {
   private final SecretKeySpec key;
   private final SecureRandom random = new SecureRandom();
 
-  MacIntegrityTag(byte[] key) {
-    this(key, new JdkGcmTag());
-  }
-
   /**
-   * Creates a signer.
-   *
    * @param key the secret key, {@link #KEY_BYTES} long
    */
   MacIntegrityTag(byte[] key, GcmTagCalculator tag) {

@@ -23,6 +23,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import net.rubyeye.xmemcached.MemcachedClient;
 import net.rubyeye.xmemcached.MemcachedClientStateListener;
 import net.rubyeye.xmemcached.XMemcachedClient;
@@ -97,7 +98,7 @@ final class MemcachedConnection extends XMemcachedClient {
     this.server = server;
     this.options = options;
     this.lastByte = System.nanoTime();
-    this.timeouts = new MemcachedResponseTimeouts(options.idleTimeout(), options.requestTimeout());
+    this.timeouts = options.timeoutsFor(MemcachedServerCapacity.NONE);
     setEnableHealSession(false); // MemcachedNode handles reconnects
     setEnableHeartBeat(false);
     setOptimizeGet(false); // merging costs more than it saves with parts of this size
@@ -178,8 +179,7 @@ final class MemcachedConnection extends XMemcachedClient {
     } catch (NumberFormatException e) {
       throw new MemcachedUnavailableException(server, e);
     }
-    MemcachedOptions suited = options.suitedTo(capacity);
-    timeouts = new MemcachedResponseTimeouts(suited.idleTimeout(), suited.requestTimeout());
+    timeouts = options.timeoutsFor(capacity);
     pacer = capacity.hasSsd() ? new ExtstoreWritePacer(capacity, this::slabUsage) : null;
     return capacity;
   }
@@ -259,43 +259,37 @@ final class MemcachedConnection extends XMemcachedClient {
 
   /** Returns whether the server has each value, and refreshes their LRU position. */
   List<Boolean> touch(List<String> keys) throws IOException {
-    return sendForEachKey(keys, MemcachedLineReplyCommand::touch, "TOUCHED");
+    return expireIn(keys, 0);
   }
 
   /** Deletes the values; returns whether each existed. */
   List<Boolean> delete(List<String> keys) throws IOException {
-    return sendForEachKey(keys, MemcachedLineReplyCommand::delete, "DELETED");
+    return sendForEachKey(keys, key -> "delete " + key, "DELETED");
   }
 
-  /** Sets the values' time to live; returns whether the server has each. */
+  /** Sets the values' time to live, 0 for no expiry; returns whether the server has each. */
   List<Boolean> expireIn(List<String> keys, int seconds) throws IOException {
-    KeyCommandFactory touch =
-        (key, answered, onBytes) ->
-            MemcachedLineReplyCommand.of(key, "touch " + key + " " + seconds, answered, onBytes);
-    return sendForEachKey(keys, touch, "TOUCHED");
+    return sendForEachKey(keys, key -> "touch " + key + " " + seconds, "TOUCHED");
   }
 
   /** Sends a request about one key and returns the line that the server responds with. */
   String request(String key, String request) throws IOException {
     CountDownLatch answered = new CountDownLatch(1);
-    return sendAndCollect(
-            List.of(MemcachedLineReplyCommand.of(key, request, answered, this::onBytesReceived)),
-            answered)
-        .get(0);
+    return sendAndCollect(List.of(command(key, request, answered)), answered).get(0);
   }
 
-  private interface KeyCommandFactory {
-    MemcachedLineReplyCommand of(String key, CountDownLatch answered, Runnable onBytes);
+  private MemcachedLineReplyCommand command(String key, String request, CountDownLatch answered) {
+    return MemcachedLineReplyCommand.of(key, request, answered, this::onBytesReceived);
   }
 
-  private List<Boolean> sendForEachKey(List<String> keys, KeyCommandFactory request, String yes)
+  private List<Boolean> sendForEachKey(List<String> keys, UnaryOperator<String> request, String yes)
       throws IOException {
     List<Boolean> answers = new ArrayList<>();
     for (int from = 0; from < keys.size(); from += BATCH_MAX) {
       List<String> batch = keys.subList(from, Math.min(keys.size(), from + BATCH_MAX));
       CountDownLatch answered = new CountDownLatch(batch.size());
       List<MemcachedLineReplyCommand> commands =
-          batch.stream().map(key -> request.of(key, answered, this::onBytesReceived)).toList();
+          batch.stream().map(key -> command(key, request.apply(key), answered)).toList();
       for (String answer : sendAndCollect(commands, answered)) {
         if (!answer.equals(yes) && !answer.equals("NOT_FOUND")) {
           throw new IOException("memcached server " + server + " responded: " + answer);
@@ -326,7 +320,8 @@ final class MemcachedConnection extends XMemcachedClient {
     } catch (MemcachedException e) {
       throw new MemcachedUnavailableException(server, e);
     } catch (InterruptedException e) {
-      throw interrupted();
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted while waiting for memcached server " + server);
     } finally {
       waiting.remove(answered);
     }
@@ -391,11 +386,6 @@ final class MemcachedConnection extends XMemcachedClient {
         answered.countDown();
       }
     }
-  }
-
-  private InterruptedIOException interrupted() {
-    Thread.currentThread().interrupt();
-    return new InterruptedIOException("interrupted while waiting for memcached server " + server);
   }
 
   /**

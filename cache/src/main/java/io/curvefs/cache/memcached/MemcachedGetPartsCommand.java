@@ -36,8 +36,6 @@ final class MemcachedGetPartsCommand extends Command {
   private @Nullable MemcachedPartReceiver currentPart;
 
   /**
-   * Creates the request.
-   *
    * @param onBytes called whenever data is received
    */
   MemcachedGetPartsCommand(List<MemcachedPartReceiver> wanted, Runnable onBytes) {

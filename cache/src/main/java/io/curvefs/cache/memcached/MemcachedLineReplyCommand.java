@@ -46,18 +46,6 @@ final class MemcachedLineReplyCommand extends Command {
     return new MemcachedLineReplyCommand(key, CommandType.SET, request, answered, onBytes);
   }
 
-  /** Creates a {@code touch} without expiry; the expected response is TOUCHED or NOT_FOUND. */
-  static MemcachedLineReplyCommand touch(String key, CountDownLatch answered, Runnable onBytes) {
-    ByteBuffer request = ByteBuffer.wrap(ascii("touch " + key + " 0\r\n"));
-    return new MemcachedLineReplyCommand(key, CommandType.TOUCH, request, answered, onBytes);
-  }
-
-  /** Creates a {@code delete}; the expected response is DELETED or NOT_FOUND. */
-  static MemcachedLineReplyCommand delete(String key, CountDownLatch answered, Runnable onBytes) {
-    ByteBuffer request = ByteBuffer.wrap(ascii("delete " + key + "\r\n"));
-    return new MemcachedLineReplyCommand(key, CommandType.DELETE, request, answered, onBytes);
-  }
-
   /** Any other request about one key, without its last line end. */
   static MemcachedLineReplyCommand of(
       String key, String request, CountDownLatch answered, Runnable onBytes) {

@@ -98,8 +98,7 @@ final class MemcachedNode {
     this.options = options;
     this.background = background;
     this.readBytes = new Semaphore(options.readBytesMax(), true);
-    this.slowServerDetector =
-        new SlowMemcachedDetector(options.slowResponseThreshold(), options.slowResponseBudget());
+    this.slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
     this.backoff = new ReconnectBackoff(options.retryAfter());
   }
 
@@ -112,6 +111,10 @@ final class MemcachedNode {
   /** Returns how often the server has gone out of service or come back. */
   long stateChanges() {
     return stateChanges.get();
+  }
+
+  int weight() {
+    return server.weight();
   }
 
   boolean isInService() {
@@ -325,9 +328,7 @@ final class MemcachedNode {
         MemcachedConnection.open(server, address, options, this::connectionEnded);
     try {
       capacity = made.configure();
-      MemcachedOptions suited = options.suitedTo(capacity);
-      slowServerDetector =
-          new SlowMemcachedDetector(suited.slowResponseThreshold(), suited.slowResponseBudget());
+      slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
       long nanos = made.probeWithPart(options.namespace());
       if (everConnected && !slowServerDetector.isQuick(nanos, MemcachedPartLayout.BYTES)) {
         throw tooSlow();
@@ -402,7 +403,6 @@ final class MemcachedNode {
     return current == null ? 0 : current.roundTrips();
   }
 
-  /** The server's name. */
   @Override
   public String toString() {
     return server.toString();

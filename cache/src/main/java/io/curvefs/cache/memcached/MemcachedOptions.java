@@ -34,7 +34,6 @@ public record MemcachedOptions(
     int fillBytesMax,
     Duration storeWaitMax,
     Duration readWaitMax) {
-  private static final int SLOW_THRESHOLD_DIVISOR = 4;
   private static final int SSD_TIMEOUT_FACTOR = 3;
 
   public MemcachedOptions {
@@ -75,35 +74,13 @@ public record MemcachedOptions(
   }
 
   /**
-   * The options for a server of this kind. An extstore server sends nothing until it has read all
+   * The timeouts for a server of this kind. An extstore server sends nothing until it has read all
    * parts of a request, behind the reads of other hosts and its own writes.
    */
-  MemcachedOptions suitedTo(MemcachedServerCapacity server) {
+  MemcachedResponseTimeouts timeoutsFor(MemcachedServerCapacity server) {
     int factor = server.hasSsd() ? SSD_TIMEOUT_FACTOR : 1;
-    return new MemcachedOptions(
-        namespace,
-        idleTimeout.multipliedBy(factor),
-        requestTimeout.multipliedBy(factor),
-        connectTimeout,
-        retryAfter,
-        connections,
-        readBytesMax,
-        storeBytesMax,
-        fillBytesMax,
-        storeWaitMax,
-        readWaitMax);
-  }
-
-  /** Returns the latency, excluding transfer time, above which a response counts as slow. */
-  Duration slowResponseThreshold() {
-    return idleTimeout.dividedBy(SLOW_THRESHOLD_DIVISOR);
-  }
-
-  /**
-   * Returns the net time that slow responses may cost before the server is taken out of service.
-   */
-  Duration slowResponseBudget() {
-    return idleTimeout.multipliedBy(2);
+    return new MemcachedResponseTimeouts(
+        idleTimeout.multipliedBy(factor), requestTimeout.multipliedBy(factor));
   }
 
   private static void requirePositive(String what, Duration wait) {

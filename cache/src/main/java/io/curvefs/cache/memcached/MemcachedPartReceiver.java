@@ -19,8 +19,6 @@ final class MemcachedPartReceiver {
   private boolean present;
 
   /**
-   * Creates the receiver for a part.
-   *
    * @param content destination buffers, whose remaining bytes add up to the part's length
    */
   MemcachedPartReceiver(

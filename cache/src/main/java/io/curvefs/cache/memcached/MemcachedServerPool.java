@@ -8,11 +8,9 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -34,7 +32,7 @@ final class MemcachedServerPool implements AutoCloseable {
   private final MemcachedOptions options;
   private final ScheduledThreadPoolExecutor background;
   private volatile List<MemcachedNode> all = List.of();
-  private volatile HashRing<MemcachedNode> ring = HashRing.of(all);
+  private volatile HashRing<MemcachedNode> ring = HashRing.of(all, MemcachedNode::weight);
 
   /** The servers in use that run on this host. */
   private final Set<MemcachedNode> local = ConcurrentHashMap.newKeySet();
@@ -92,9 +90,7 @@ final class MemcachedServerPool implements AutoCloseable {
         .entrySet()
         .removeIf(entry -> !servers.contains(entry.getKey()) && unused.add(entry.getValue()));
     all = List.copyOf(nodes.values());
-    Map<MemcachedNode, Integer> weights = new HashMap<>();
-    nodes.forEach((server, node) -> weights.put(node, server.weight()));
-    ring = HashRing.of(all, node -> Objects.requireNonNull(weights.get(node)));
+    ring = HashRing.of(all, MemcachedNode::weight);
     unused.forEach(local::remove);
     unused.forEach(MemcachedNode::retire);
     return started;

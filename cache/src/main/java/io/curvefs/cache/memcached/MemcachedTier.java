@@ -137,7 +137,7 @@ public final class MemcachedTier implements AutoCloseable {
 
   /** Whether the block belongs to a server in service that runs on this host. */
   public boolean isLocal(SliceBlockId id) {
-    return servers.isLocal(MemcachedPartLayout.hash(namespace, id));
+    return servers.isLocal(hashOf(id));
   }
 
   /** Returns the number of servers currently believed to be responsive. */
@@ -145,12 +145,16 @@ public final class MemcachedTier implements AutoCloseable {
     return (int) servers.all().stream().filter(MemcachedNode::isInService).count();
   }
 
+  private long hashOf(SliceBlockId id) {
+    return MemcachedPartLayout.hash(namespace, id);
+  }
+
   private @Nullable MemcachedNode nodeOf(SliceBlockId id) {
-    return servers.find(MemcachedPartLayout.hash(namespace, id));
+    return servers.find(hashOf(id));
   }
 
   private MemcachedNode serverOf(SliceBlockId id) throws IOException {
-    return servers.require(MemcachedPartLayout.hash(namespace, id));
+    return servers.require(hashOf(id));
   }
 
   /**
@@ -308,7 +312,7 @@ public final class MemcachedTier implements AutoCloseable {
   @CanIgnoreReturnValue
   private boolean storeOffered(SliceBlockId id, PagedBytes content) {
     try {
-      store(serverOf(id), id, content);
+      store(serverOf(id), id, content.buffers());
       return true;
     } catch (IOException e) {
       counters.errors.increment();
@@ -329,7 +333,7 @@ public final class MemcachedTier implements AutoCloseable {
    * twice.
    */
   private <T> T withFailover(SliceBlockId id, ServerRequest<T> request) throws IOException {
-    long hash = MemcachedPartLayout.hash(namespace, id);
+    long hash = hashOf(id);
     try {
       return request.sendTo(servers.await(hash));
     } catch (MemcachedUnavailableException e) {
@@ -346,8 +350,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws IOException if no server responds
    */
   public void requireSpace(SliceBlockId id, int job) throws IOException {
-    warmupUsage.requireSpace(
-        job, servers.await(MemcachedPartLayout.hash(namespace, id)), id.length());
+    warmupUsage.requireSpace(job, servers.await(hashOf(id)), id.length());
   }
 
   /**
@@ -365,7 +368,7 @@ public final class MemcachedTier implements AutoCloseable {
         node -> {
           warmupUsage.add(job, node, id.length());
           try {
-            store(node, id, content);
+            store(node, id, content.buffers());
             return id;
           } catch (Throwable e) {
             warmupUsage.subtract(job, node, id.length());
@@ -378,7 +381,7 @@ public final class MemcachedTier implements AutoCloseable {
   public void recordPresent(SliceBlockId id, int job) {
     MemcachedNode node = nodeOf(id);
     if (node != null) {
-      warmupUsage.recordPresent(job, node, id.length());
+      warmupUsage.charge(job, node, id.length());
     }
   }
 
@@ -395,10 +398,6 @@ public final class MemcachedTier implements AutoCloseable {
   /** Discards the usage accounting of a warmup job. */
   public void release(int job) {
     warmupUsage.release(job);
-  }
-
-  private void store(MemcachedNode node, SliceBlockId id, PagedBytes content) throws IOException {
-    store(node, id, content.buffers());
   }
 
   private void store(MemcachedNode node, SliceBlockId id, List<ByteBuffer> content)

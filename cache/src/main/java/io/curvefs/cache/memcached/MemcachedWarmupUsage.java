@@ -1,5 +1,6 @@
 package io.curvefs.cache.memcached;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CacheFullException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
@@ -35,18 +36,18 @@ final class MemcachedWarmupUsage {
    * @throws CacheFullException if the job has already filled that server
    */
   void add(int job, MemcachedNode server, int bytes) throws CacheFullException {
-    long sum =
-        jobs.computeIfAbsent(job, key -> new ConcurrentHashMap<>())
-            .merge(server, (long) bytes, Long::sum);
-    if (sum > usable(server)) {
+    if (charge(job, server, bytes) > usable(server)) {
       subtract(job, server, bytes);
       throw full(server);
     }
   }
 
-  /** Charges a job for data that was already on a server, without checking the limit. */
-  void recordPresent(int job, MemcachedNode server, int bytes) {
-    jobs.computeIfAbsent(job, key -> new ConcurrentHashMap<>())
+  /**
+   * Charges a job for data on a server, without checking the limit, and returns its total there.
+   */
+  @CanIgnoreReturnValue
+  long charge(int job, MemcachedNode server, int bytes) {
+    return jobs.computeIfAbsent(job, key -> new ConcurrentHashMap<>())
         .merge(server, (long) bytes, Long::sum);
   }
 

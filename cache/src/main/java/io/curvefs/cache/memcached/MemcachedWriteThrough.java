@@ -2,6 +2,7 @@ package io.curvefs.cache.memcached;
 
 import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.cache.queue.TierWriteQueue.IoAction;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -17,12 +18,6 @@ import org.jspecify.annotations.Nullable;
 final class MemcachedWriteThrough implements AutoCloseable {
   private static final int THREADS = 16;
 
-  /** Stores one block. */
-  @FunctionalInterface
-  interface Store {
-    void run() throws IOException;
-  }
-
   private final ThreadPoolExecutor threads =
       AbandonableCallRunner.pool("curvefs-memcached-write", THREADS, new LinkedBlockingQueue<>());
   private final Duration queuedMax;
@@ -37,7 +32,7 @@ final class MemcachedWriteThrough implements AutoCloseable {
   }
 
   /** Never blocks. The future completes normally once the block is stored or given up. */
-  CompletableFuture<@Nullable Void> submit(Store store) {
+  CompletableFuture<@Nullable Void> submit(IoAction store) {
     CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
     long deadline = System.nanoTime() + queuedMax.toNanos();
     try {
@@ -49,7 +44,7 @@ final class MemcachedWriteThrough implements AutoCloseable {
     return done;
   }
 
-  private void run(Store store, long deadline, CompletableFuture<@Nullable Void> done) {
+  private void run(IoAction store, long deadline, CompletableFuture<@Nullable Void> done) {
     try {
       if (System.nanoTime() - deadline < 0) {
         store.run();

@@ -26,8 +26,6 @@ final class ReconnectBackoff {
   private long recoveredAt;
 
   /**
-   * Creates a backoff.
-   *
    * @param first the initial and shortest delay
    */
   ReconnectBackoff(Duration first) {

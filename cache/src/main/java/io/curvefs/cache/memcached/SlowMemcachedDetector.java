@@ -13,6 +13,8 @@ final class SlowMemcachedDetector {
   /** A link with less bandwidth is no faster than a bucket. */
   private static final long BYTES_PER_SECOND_MIN = 8 << 20;
 
+  private static final int SLOW_THRESHOLD_DIVISOR = 4;
+
   private final long quickNanos;
   private final long lostNanosMax;
 
@@ -25,14 +27,18 @@ final class SlowMemcachedDetector {
   private long slowAt;
 
   /**
-   * Creates a detector.
-   *
    * @param quick acceptable latency, excluding transfer time
    * @param lostMax net time that slow responses may cost
    */
   SlowMemcachedDetector(Duration quick, Duration lostMax) {
     this.quickNanos = quick.toNanos();
     this.lostNanosMax = lostMax.toNanos();
+  }
+
+  /** Derives both limits from the server's idle timeout. */
+  static SlowMemcachedDetector of(MemcachedResponseTimeouts timeouts) {
+    Duration idle = timeouts.idleTimeout();
+    return new SlowMemcachedDetector(idle.dividedBy(SLOW_THRESHOLD_DIVISOR), idle.multipliedBy(2));
   }
 
   /**

@@ -27,7 +27,7 @@ class HashRingTest {
 
   @Test
   void shares_are_even() {
-    Map<Long, String> places = place(HashRing.of(ten), ten);
+    Map<Long, String> places = place(equallyWeighted(ten), ten);
     for (String server : ten) {
       assertThat(Collections.frequency(places.values(), server))
           .isBetween(BLOCKS / 10 * 7 / 10, BLOCKS / 10 * 13 / 10);
@@ -38,15 +38,15 @@ class HashRingTest {
   void the_order_in_which_servers_are_named_does_not_matter() {
     List<String> reversed = new ArrayList<>(ten);
     Collections.reverse(reversed);
-    assertThat(place(HashRing.of(reversed), ten)).isEqualTo(place(HashRing.of(ten), ten));
+    assertThat(place(equallyWeighted(reversed), ten)).isEqualTo(place(equallyWeighted(ten), ten));
   }
 
   @Test
   void a_server_that_is_unusable_or_gone_moves_its_own_share_only() {
-    Map<Long, String> all = place(HashRing.of(ten), ten);
+    Map<Long, String> all = place(equallyWeighted(ten), ten);
     List<String> nine = ten.subList(1, 10);
-    Map<Long, String> without = place(HashRing.of(ten), nine);
-    assertThat(place(HashRing.of(nine), nine)).isEqualTo(without);
+    Map<Long, String> without = place(equallyWeighted(ten), nine);
+    assertThat(place(equallyWeighted(nine), nine)).isEqualTo(without);
     all.forEach(
         (hash, server) -> {
           if (server.equals(ten.get(0))) {
@@ -71,13 +71,13 @@ class HashRingTest {
 
   @Test
   void none_is_found_when_none_is_usable_or_there_are_none() {
-    assertThat(HashRing.of(ten).find(5, server -> false)).isNull();
-    assertThat(HashRing.of(List.<String>of()).find(5, server -> true)).isNull();
+    assertThat(equallyWeighted(ten).find(5, server -> false)).isNull();
+    assertThat(equallyWeighted(List.<String>of()).find(5, server -> true)).isNull();
   }
 
   @Test
   void the_ends_of_the_ring_meet() {
-    HashRing<String> ring = HashRing.of(ten);
+    HashRing<String> ring = equallyWeighted(ten);
     assertThat(ring.find(Long.MAX_VALUE, server -> true))
         .isEqualTo(ring.find(Long.MIN_VALUE, server -> true));
   }
@@ -120,5 +120,9 @@ class HashRingTest {
     assertThat(
             place(HashRing.of(ten, server -> WeightedMemcachedAddress.weightOf(0)), ten).hashCode())
         .isEqualTo(-1517164443);
+  }
+
+  private static HashRing<String> equallyWeighted(List<String> servers) {
+    return HashRing.of(servers, server -> WeightedMemcachedAddress.WEIGHT_DEFAULT);
   }
 }

@@ -18,7 +18,8 @@ class MemcachedPartFormatTest {
   private static final MacIntegrityTag SEAL =
       new MacIntegrityTag(
           HexFormat.of()
-              .parseHex("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"));
+              .parseHex("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"),
+          new JdkGcmTag());
   private static final MemcachedPartFormat SIGNED = MemcachedPartFormat.signed(NAMESPACE, SEAL);
   private static final SliceBlockId ID = new SliceBlockId(5, 6, MemcachedPartLayout.BYTES + 40_000);
 

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 
 class MemcachedPartLayoutTest {
   private static final MacIntegrityTag SEAL =
-      new MacIntegrityTag(new byte[MacIntegrityTag.KEY_BYTES]);
+      new MacIntegrityTag(new byte[MacIntegrityTag.KEY_BYTES], new JdkGcmTag());
   private static final MemcachedPartFormat LONGEST =
       MemcachedPartFormat.signed(new UUID(-1, -1), SEAL);
 
@@ -84,7 +84,7 @@ class MemcachedPartLayoutTest {
         IntStream.range(0, 40)
             .mapToObj(
                 index ->
-                    HashRing.of(servers)
+                    HashRing.of(servers, server -> WeightedMemcachedAddress.WEIGHT_DEFAULT)
                         .find(
                             MemcachedPartLayout.hash(namespace, new SliceBlockId(1, index, 9)),
                             server -> true))

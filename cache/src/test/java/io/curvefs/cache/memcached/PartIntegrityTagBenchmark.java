@@ -30,7 +30,7 @@ import org.openjdk.jmh.annotations.Warmup;
 @Measurement(iterations = 3, time = 1)
 public class PartIntegrityTagBenchmark {
   private final byte[] key = new byte[MacIntegrityTag.KEY_BYTES];
-  private final MacIntegrityTag keyed = new MacIntegrityTag(key);
+  private final MacIntegrityTag keyed = new MacIntegrityTag(key, new JdkGcmTag());
   private final ByteBuffer identity = ByteBuffer.allocate(52);
   private final List<ByteBuffer> pages =
       Stream.generate(() -> ByteBuffer.allocateDirect(PagePool.PAGE_BYTES))

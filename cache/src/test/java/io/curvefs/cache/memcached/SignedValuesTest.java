@@ -36,7 +36,7 @@ class SignedValuesTest {
 
   private final UUID namespace = UUID.randomUUID();
   private final MemcachedPartFormat signed =
-      MemcachedPartFormat.signed(namespace, new MacIntegrityTag(KEY));
+      MemcachedPartFormat.signed(namespace, new MacIntegrityTag(KEY, new JdkGcmTag()));
   private final MemcachedPartFormat unsigned = MemcachedPartFormat.unsigned(namespace);
   private final PagePool pool = new PagePool(128L << 20);
   private final List<AutoCloseable> open = new ArrayList<>();
@@ -98,15 +98,18 @@ class SignedValuesTest {
     byte[] wrong = new byte[id.length()];
     random.nextBytes(wrong);
     byte[] right = value(signed, id, TestBlocks.bytesOf(id));
-    int sealAt = signed.headerBytes() - new MacIntegrityTag(KEY).bytes();
+    int sealAt = signed.headerBytes() - new MacIntegrityTag(KEY, new JdkGcmTag()).bytes();
     SliceBlockId other = new SliceBlockId(id.slice() + 1, id.index(), id.length());
     MemcachedPartFormat ofOtherFileSystem =
-        MemcachedPartFormat.signed(new UUID(1, 2), new MacIntegrityTag(KEY));
+        MemcachedPartFormat.signed(new UUID(1, 2), new MacIntegrityTag(KEY, new JdkGcmTag()));
     return switch (kind) {
       case 0 -> value(unsigned, id, wrong);
       case 1 -> Arrays.copyOf(value(unsigned, id, wrong), right.length);
       case 2 ->
-          value(MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key(2))), id, wrong);
+          value(
+              MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key(2), new JdkGcmTag())),
+              id,
+              wrong);
       case 3 -> value(signed, other, wrong);
       case 4 -> with(value(signed, other, wrong), 0, Arrays.copyOf(right, sealAt));
       case 5 -> with(value(ofOtherFileSystem, id, wrong), 0, Arrays.copyOf(right, sealAt));
