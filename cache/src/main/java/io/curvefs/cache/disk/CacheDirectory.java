@@ -81,7 +81,7 @@ final class CacheDirectory {
 
   private final AtomicLong temporaries = new AtomicLong();
 
-  private final DirectFileWriter newFile = new DirectFileWriter(LocalFiles.OWNER_ONLY_FILE);
+  private final DirectFileWriter newFile = new DirectFileWriter();
 
   /** Not every file system supports O_DIRECT. */
   private volatile boolean readsDirectly = true;

@@ -278,7 +278,6 @@ final class CacheDirectorySet implements AutoCloseable {
     }
   }
 
-  /** Returns the open stores. */
   List<DiskCacheDirectory> all() {
     return opened.stores;
   }

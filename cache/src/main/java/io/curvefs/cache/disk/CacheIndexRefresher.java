@@ -73,8 +73,6 @@ final class CacheIndexRefresher implements AutoCloseable {
   private boolean failing;
 
   /**
-   * Creates a monitor.
-   *
    * @param onError called for each failed scan
    */
   CacheIndexRefresher(

@@ -4,6 +4,7 @@ import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
 import com.sun.nio.file.ExtendedOpenOption;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -11,7 +12,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.OpenOption;
 import java.nio.file.Path;
-import java.nio.file.attribute.FileAttribute;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -28,21 +28,16 @@ final class DirectFileWriter {
   /** Below this size, a copy to the page cache costs less than waiting for the device. */
   private static final int DIRECT_BYTES_MIN = 1 << 20;
 
-  private final FileAttribute<?> permissions;
-
   /** Whether O_DIRECT works. Some file systems lack it, such as tmpfs on old kernels. */
   private volatile boolean direct = true;
 
-  DirectFileWriter(FileAttribute<?> permissions) {
-    this.permissions = permissions;
+  /** Creates a file that only its owner can access, and opens it for writing. */
+  static FileChannel create(Path file) throws IOException {
+    return FileChannel.open(file, Set.of(CREATE_NEW, WRITE), LocalFiles.OWNER_ONLY_FILE);
   }
 
-  FileAttribute<?> permissions() {
-    return permissions;
-  }
-
-  void createSparse(Path file, long length) throws IOException {
-    try (FileChannel channel = FileChannel.open(file, Set.of(CREATE_NEW, WRITE), permissions)) {
+  static void createSparse(Path file, long length) throws IOException {
+    try (FileChannel channel = create(file)) {
       channel.write(ByteBuffer.allocate(1), length - 1);
     }
   }
@@ -129,7 +124,7 @@ final class DirectFileWriter {
       throws IOException {
     List<ByteBuffer> all = new ArrayList<>(content);
     all.add(tail);
-    try (FileChannel channel = FileChannel.open(file, Set.of(CREATE_NEW, WRITE), permissions)) {
+    try (FileChannel channel = create(file)) {
       writeAll(channel, all);
     }
   }
@@ -150,7 +145,10 @@ final class DirectFileWriter {
     all.add(last.duplicate().limit(last.position() + aligned));
     all.add(end);
     try (FileChannel channel =
-        FileChannel.open(file, Set.of(CREATE_NEW, WRITE, ExtendedOpenOption.DIRECT), permissions)) {
+        FileChannel.open(
+            file,
+            Set.of(CREATE_NEW, WRITE, ExtendedOpenOption.DIRECT),
+            LocalFiles.OWNER_ONLY_FILE)) {
       writeAll(channel, all);
       channel.truncate(length);
     }

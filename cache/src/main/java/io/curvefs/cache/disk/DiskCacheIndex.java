@@ -291,9 +291,9 @@ final class DiskCacheIndex {
     }
     if (hold != null) {
       hold(id, hold.job());
-    }
-    if (hold != null && hold.pinned()) {
-      markPinned(id);
+      if (hold.pinned()) {
+        markPinned(id);
+      }
     }
   }
 

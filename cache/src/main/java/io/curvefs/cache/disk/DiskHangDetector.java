@@ -84,8 +84,6 @@ final class DiskHangDetector {
   }
 
   /**
-   * Creates a detector.
-   *
    * @param diskName name of the monitored disk, for the log
    * @param retryAfter interval between probes
    * @param probe a typical disk operation; a failure also counts as a response

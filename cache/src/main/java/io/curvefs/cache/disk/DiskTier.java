@@ -257,14 +257,9 @@ public final class DiskTier implements AutoCloseable {
   public boolean readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    int from =
-        offset
-            / CachedBlockFileFormat.CHECKSUM_UNIT_BYTES
-            * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
-    int pieces =
-        (offset + length - from + CachedBlockFileFormat.CHECKSUM_UNIT_BYTES - 1)
-            / CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
-    int to = Math.min(id.length(), from + pieces * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
+    int unit = CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
+    int from = offset / unit * unit;
+    int to = Math.min(id.length(), (offset + length + unit - 1) / unit * unit);
     PagedBytes content = load(id, from, to - from);
     counters.recordRead(content != null, length);
     if (content == null) {

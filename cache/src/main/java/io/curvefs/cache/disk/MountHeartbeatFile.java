@@ -9,7 +9,6 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 
 /**
@@ -50,8 +49,6 @@ final class MountHeartbeatFile {
   private volatile long presentFrom;
 
   /**
-   * Creates the heartbeat file's handle.
-   *
    * @param self an id that is unique among all processes
    */
   MountHeartbeatFile(Path directory, String self) {
@@ -114,8 +111,7 @@ final class MountHeartbeatFile {
 
   private static long touchedMillis(Path file, long otherwise) throws IOException {
     try {
-      FileTime touched = Files.getLastModifiedTime(file);
-      return touched.toMillis();
+      return Files.getLastModifiedTime(file).toMillis();
     } catch (NoSuchFileException e) {
       // the process has just left, or has not written a heartbeat yet
       return otherwise;

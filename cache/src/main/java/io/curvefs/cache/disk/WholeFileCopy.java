@@ -2,7 +2,6 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
-import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
@@ -118,9 +117,8 @@ final class WholeFileCopy {
   }
 
   /** Creates the content file in an empty directory, which the caller then renames. */
-  static void prepare(FileContentVersionId file, Path directory, DirectFileWriter newFile)
-      throws IOException {
-    newFile.createSparse(directory.resolve(UUID.randomUUID() + PART), file.length());
+  static void prepare(FileContentVersionId file, Path directory) throws IOException {
+    DirectFileWriter.createSparse(directory.resolve(UUID.randomUUID() + PART), file.length());
   }
 
   /** Loads a copy from disk; returns null if it does not exist or is being deleted. */
@@ -350,8 +348,7 @@ final class WholeFileCopy {
 
   private synchronized void add(SliceBlockId id, ByteBuffer tail) throws IOException {
     Path path = tailOf(id, offsetOf(id));
-    try (FileChannel out =
-        FileChannel.open(path, Set.of(CREATE_NEW, WRITE), context.newFile.permissions())) {
+    try (FileChannel out = DirectFileWriter.create(path)) {
       while (tail.hasRemaining()) {
         out.write(tail);
       }

@@ -89,7 +89,7 @@ final class WholeFileCopyRegistry {
       Path made = temporary.apply(root);
       Files.createDirectories(made, LocalFiles.OWNER_ONLY_DIRECTORY);
       try {
-        WholeFileCopy.prepare(file, made, context.newFile());
+        WholeFileCopy.prepare(file, made);
         Files.move(made, directory, ATOMIC_MOVE);
       } catch (FileSystemException e) {
         clear(made);

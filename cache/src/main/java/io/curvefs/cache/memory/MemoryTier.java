@@ -239,7 +239,6 @@ public final class MemoryTier implements AutoCloseable {
     return content.release() ? content.heldBytes() : 0;
   }
 
-  /** Removes one block. */
   public void invalidate(SliceBlockId id) {
     readAhead.release(id);
     PagedBytes content = recent.remove(id);
@@ -252,10 +251,7 @@ public final class MemoryTier implements AutoCloseable {
   public void clear() {
     while (readAhead.releaseOldest(Duration.ZERO)) {}
     frequent.invalidateAll();
-    boolean more = true;
-    while (more) {
-      more = recent.evictOldest((id, content) -> releaseContent(content));
-    }
+    while (recent.evictOldest((id, content) -> releaseContent(content))) {}
     frequent.invalidateAll(); // blocks that moved from the recent to the frequent half meanwhile
   }
 

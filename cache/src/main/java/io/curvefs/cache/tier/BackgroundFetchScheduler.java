@@ -49,8 +49,6 @@ final class BackgroundFetchScheduler {
   private record QueuedLoad(SliceBlockId id, BooleanSupplier start) {}
 
   /**
-   * Creates a scheduler.
-   *
    * @param countMax maximum number of loads in flight, regardless of link capacity
    */
   BackgroundFetchScheduler(int countMax) {

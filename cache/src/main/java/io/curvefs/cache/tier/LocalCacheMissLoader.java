@@ -71,7 +71,7 @@ final class LocalCacheMissLoader {
         && memcached.leases().awaitRelease(id, System.nanoTime());
   }
 
-  /** Reads a range from memcached, or else from the source. */
+  /** Loads a whole block from memcached, or else from the source. */
   PagedBytes loadFromRemote(SliceBlockId id) throws IOException {
     if (memcached == null) {
       return loadFromSource(id);

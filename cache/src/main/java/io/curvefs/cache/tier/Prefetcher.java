@@ -39,8 +39,6 @@ final class Prefetcher implements AutoCloseable {
   private final LongAdder dropped = new LongAdder();
 
   /**
-   * Creates a prefetcher.
-   *
    * @param pendingMax maximum number of blocks queued or in flight
    * @param stopTimeout how long {@link #close} waits for hung work
    */

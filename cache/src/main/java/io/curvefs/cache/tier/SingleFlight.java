@@ -43,8 +43,6 @@ final class SingleFlight {
   private final ConcurrentMap<SliceBlockId, InFlightLoad> flights = new ConcurrentHashMap<>();
 
   /**
-   * Creates an instance.
-   *
    * @param stuck tests whether a loading thread is hung; the load is then retried on another
    *     thread, which bypasses the hung resource
    */

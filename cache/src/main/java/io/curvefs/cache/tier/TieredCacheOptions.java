@@ -31,7 +31,7 @@ public record TieredCacheOptions(
    */
   public static final TieredCacheOptions DEFAULTS =
       new TieredCacheOptions(
-          Duration.ofSeconds(10), 4096, 1 << 20, false, true, false, true, false);
+          Duration.ofSeconds(10), 4096, 1 << 20, false, true, false, true, false, true);
 
   public TieredCacheOptions {
     if (pageWaitMax.isNegative() || prefetchThreads < 1 || prefetchQueueMax < 1) {
@@ -39,28 +39,6 @@ public record TieredCacheOptions(
           "bad cache options: wait %s, %d prefetch threads, %d prefetches waiting"
               .formatted(pageWaitMax, prefetchThreads, prefetchQueueMax));
     }
-  }
-
-  /** Options with which the disk keeps blocks wherever their memcached server runs. */
-  public TieredCacheOptions(
-      Duration pageWaitMax,
-      int prefetchThreads,
-      int prefetchQueueMax,
-      boolean writtenToMemory,
-      boolean writtenToDisk,
-      boolean writtenToMemcached,
-      boolean loadedToMemcached,
-      boolean wholeFiles) {
-    this(
-        pageWaitMax,
-        prefetchThreads,
-        prefetchQueueMax,
-        writtenToMemory,
-        writtenToDisk,
-        writtenToMemcached,
-        loadedToMemcached,
-        wholeFiles,
-        true);
   }
 
   /** Returns a copy with the settings that a mount can configure. */

@@ -40,9 +40,7 @@ class DirectFileWriterTest {
     new Random(length).nextBytes(content);
     byte[] tail = new byte[1072];
     new Random(7).nextBytes(tail);
-    DirectFileWriter newFile =
-        new DirectFileWriter(
-            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
+    DirectFileWriter newFile = new DirectFileWriter();
     ByteBuffer source = ByteBuffer.wrap(content);
     PagedBytes pages =
         PagedBytes.fill(

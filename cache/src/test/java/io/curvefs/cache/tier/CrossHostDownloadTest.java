@@ -59,7 +59,7 @@ class CrossHostDownloadTest {
       memcached.setServers(List.of(server.server()));
       MemoryTier memory = new MemoryTier(pool, 160L << 20, 128L << 20, System::nanoTime);
       TieredCacheOptions options =
-          new TieredCacheOptions(LONG, 4096, 4096, false, false, false, populates, false);
+          new TieredCacheOptions(LONG, 4096, 4096, false, false, false, populates, false, true);
       cache = new TieredBlockCache(pool, memory, null, memcached, source, options);
       source.close();
       hosts.add(this);

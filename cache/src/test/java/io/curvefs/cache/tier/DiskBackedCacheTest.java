@@ -62,7 +62,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
         disk,
         null,
         source,
-        new TieredCacheOptions(LONG, 2, 4, true, true, false, false, wholeFiles));
+        new TieredCacheOptions(LONG, 2, 4, true, true, false, false, wholeFiles, true));
   }
 
   /** Reads the block and waits until it is on disk, and only there. */

@@ -65,7 +65,8 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Override
   TieredBlockCache open(PagePool pool, CacheMissBlockLoader source) throws IOException {
-    return open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, true, false));
+    return open(
+        pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, true, false, true));
   }
 
   /** A cache of another host: it shares nothing with those before but the servers. */
@@ -173,7 +174,9 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void policy_says_what_goes_to_memcached() throws Exception {
     cache.close();
-    cache = open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, true, false, false));
+    cache =
+        open(
+            pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, true, false, false, true));
     cache.read(LARGE).release();
     PagedBytes content = TestBlocks.content(pool, BLOCK);
     cache.share(BLOCK, content.buffers()).get();
@@ -186,7 +189,11 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   void a_warmup_of_memcached_takes_from_disk_what_is_there_and_tells_what_it_moved()
       throws Exception {
     cache.close();
-    cache = open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, false, false));
+    cache =
+        open(
+            pool,
+            source,
+            new TieredCacheOptions(LONG, 2, 4, true, true, false, false, false, true));
     assertThat(tiers().exists(PersistentCacheTier.MEMCACHED)).isTrue();
     cache.read(BLOCK).release();
     assertThat(disk.awaitWrites(LONG)).isTrue();
