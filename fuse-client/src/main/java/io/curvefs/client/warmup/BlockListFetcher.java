@@ -27,7 +27,12 @@ final class BlockListFetcher {
   private final List<TargetFile> waiting = new ArrayList<>();
 
   /** A file for a job to process. */
-  record TargetFile(ByteString path, InodeId inode, long length) {}
+  record TargetFile(ByteString path, InodeId inode, long length) {
+    WarmupEntry failure(String reason) {
+      return new WarmupEntry(
+          WarmupEntry.Kind.FILE, path, ByteString.EMPTY, reason, inode.value(), length);
+    }
+  }
 
   /** Processes the blocks of one file. */
   interface FileBlockHandler {

@@ -13,9 +13,9 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * Queries a remote cache tier for the presence of blocks, in batches and shortly before each result
- * is needed. Not thread-safe. The caller should request blocks in the announced order; otherwise
- * some are queried twice.
+ * Queries memcached for the presence of blocks, in batches and shortly before each result is
+ * needed. Not thread-safe. The caller should request blocks in the announced order; otherwise some
+ * are queried twice.
  */
 final class BlockPresencePrefetcher {
   /** Number of blocks per query, which also bounds how stale a result can be when it is used. */
@@ -30,7 +30,6 @@ final class BlockPresencePrefetcher {
   }
 
   private final WarmupCacheAccess tiers;
-  private final PersistentCacheTier tier;
 
   /** Upcoming blocks that have not been queried yet. */
   private final Deque<SliceBlockId> expected = new ArrayDeque<>();
@@ -38,12 +37,10 @@ final class BlockPresencePrefetcher {
   /** Results of the last batch. */
   private final Map<SliceBlockId, BlockPresence> known = new HashMap<>();
 
-  BlockPresencePrefetcher(WarmupCacheAccess tiers, PersistentCacheTier tier) {
+  BlockPresencePrefetcher(WarmupCacheAccess tiers) {
     this.tiers = tiers;
-    this.tier = tier;
   }
 
-  /** Discards the cached results. */
   void invalidate() {
     known.clear();
   }
@@ -85,7 +82,7 @@ final class BlockPresencePrefetcher {
     }
     known.clear();
     try {
-      Set<SliceBlockId> there = tiers.present(tier, batch);
+      Set<SliceBlockId> there = tiers.present(PersistentCacheTier.MEMCACHED, batch);
       batch.forEach(
           block ->
               known.put(block, there.contains(block) ? BlockPresence.THERE : BlockPresence.ABSENT));

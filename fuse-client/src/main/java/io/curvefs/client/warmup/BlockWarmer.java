@@ -1,7 +1,6 @@
 package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -82,7 +81,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     this.outcomes = outcomes;
     this.cancellation = cancellation;
     this.window = window;
-    this.memcached = new BlockPresencePrefetcher(tiers, PersistentCacheTier.MEMCACHED);
+    this.memcached = new BlockPresencePrefetcher(tiers);
     this.waitingMax = request.threads() * WAITING_PER_THREAD;
     this.waiting = new Semaphore(waitingMax);
     this.threads =
@@ -340,16 +339,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
         noteUncached(target.inode(), failureReason != null);
       }
       if (failureReason != null) {
-        long inode = target.inode().value();
-        outcomes.failed(
-            new WarmupEntry(
-                WarmupEntry.Kind.FILE,
-                target.path(),
-                ByteString.EMPTY,
-                failureReason,
-                inode,
-                target.length()),
-            bytes);
+        outcomes.failed(target.failure(failureReason), bytes);
       } else if (skipReason != null) {
         outcomes.skipped(target.path(), skipReason);
       } else {

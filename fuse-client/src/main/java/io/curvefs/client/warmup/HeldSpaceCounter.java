@@ -25,7 +25,6 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
     this.cancellation = cancellation;
   }
 
-  /** Returns the total so far. */
   WarmupSpaceEstimate held() {
     return held;
   }

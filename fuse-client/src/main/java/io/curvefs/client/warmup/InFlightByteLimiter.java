@@ -12,8 +12,6 @@ final class InFlightByteLimiter {
   private final Semaphore units;
 
   /**
-   * Creates a limiter.
-   *
    * @param bytesMax the limit; at least the size of the largest block
    */
   InFlightByteLimiter(long bytesMax) {

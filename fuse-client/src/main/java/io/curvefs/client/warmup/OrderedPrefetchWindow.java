@@ -24,12 +24,12 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Prefetches ahead of a reader that reads files in a known order. Data that is prefetched but
- * unread, plus data that is read but not yet evicted, is limited to a window of bytes. Files that
- * were read are evicted to free space, because their next use is furthest away. The reader's
- * position is inferred from opens and closes. The reader may have many workers that each read a
- * batch of consecutive files, as in a PyTorch DataLoader; a single open far ahead may come from an
- * unrelated process. Thread-safe.
+ * Prefetches into the disk cache ahead of a reader that reads files in a known order. Data that is
+ * prefetched but unread, plus data that is read but not yet evicted, is limited to a window of
+ * bytes. Files that were read are evicted to free space, because their next use is furthest away.
+ * The reader's position is inferred from opens and closes. The reader may have many workers that
+ * each read a batch of consecutive files, as in a PyTorch DataLoader; a single open far ahead may
+ * come from an unrelated process. Thread-safe.
  */
 final class OrderedPrefetchWindow {
   /**
@@ -76,7 +76,6 @@ final class OrderedPrefetchWindow {
   private final int job;
   private final long bytesMax;
   private final WarmupCacheAccess tiers;
-  private final PersistentCacheTier tier;
   private final Path manifest;
   private final CancellationToken cancellation;
   private final LongSupplier nanoTime;
@@ -164,8 +163,6 @@ final class OrderedPrefetchWindow {
   }
 
   /**
-   * Creates a window.
-   *
    * @param job the job whose holds are released once a file has been read
    * @param manifest the files in read order, as an {@link WarmupEntryFile}
    */
@@ -173,14 +170,12 @@ final class OrderedPrefetchWindow {
       int job,
       long bytesMax,
       WarmupCacheAccess tiers,
-      PersistentCacheTier tier,
       Path manifest,
       CancellationToken cancellation,
       LongSupplier nanoTime) {
     this.job = job;
     this.bytesMax = bytesMax;
     this.tiers = tiers;
-    this.tier = tier;
     this.manifest = manifest;
     this.cancellation = cancellation;
     this.nanoTime = nanoTime;
@@ -447,7 +442,7 @@ final class OrderedPrefetchWindow {
     for (SliceBlockId block : file.blocks) {
       try {
         if (!needed.contains(block)) {
-          tiers.releaseAndEvict(block, tier, job);
+          tiers.releaseAndEvict(block, PersistentCacheTier.DISK, job);
         }
       } catch (IOException e) {
         break; // the tier evicts the block when it needs the space

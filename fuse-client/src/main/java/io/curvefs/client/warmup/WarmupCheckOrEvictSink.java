@@ -42,7 +42,7 @@ final class WarmupCheckOrEvictSink implements BlockListFetcher.FileSink {
     this.evicts = evicts;
     this.outcomes = outcomes;
     this.cancellation = cancellation;
-    this.wanted.forEach(tier -> counts.put(tier, new WarmupTierUsage(tier, 0, 0)));
+    this.wanted.forEach(tier -> counts.put(tier, new WarmupTierUsage(tier, 0, 0, "")));
   }
 
   synchronized List<WarmupTierUsage> counts() {

@@ -131,7 +131,6 @@ final class WarmupEntryFile implements AutoCloseable {
     }
   }
 
-  /** Receives entries. */
   @FunctionalInterface
   interface EntryVisitor {
     void visit(WarmupEntry entry) throws IOException, InterruptedException;

@@ -338,8 +338,7 @@ final class WarmupJob {
   /** Returns how much of the counted files is held or pinned in the disk cache. */
   private WarmupSpaceEstimate held() throws IOException, InterruptedException {
     HeldSpaceCounter files = new HeldSpaceCounter(context.tiers, request.share(), cancellation);
-    pass(
-        new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
+    pass(fetcher(FILES_PER_REQUEST, files), uncounted());
     return files.held();
   }
 
@@ -371,7 +370,7 @@ final class WarmupJob {
         new WarmupCheckOrEvictSink(
             context.tiers, request.storage().tiers(), evicts, outcomes, cancellation);
     inspector = sink;
-    pass(new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, sink), outcomes);
+    pass(fetcher(FILES_PER_REQUEST, sink), outcomes);
   }
 
   /** Returns a number that changes whenever cached blocks may have been lost. */
@@ -388,7 +387,6 @@ final class WarmupJob {
               id,
               request.windowBytes(),
               context.tiers,
-              request.storage().tiers().get(0),
               part(JobFileKind.LOOKED_AT),
               cancellation,
               context.nanoTime);
@@ -406,8 +404,7 @@ final class WarmupJob {
             cancellation,
             window)) {
       int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
-      BlockListFetcher parts =
-          new BlockListFetcher(context.tree, request.share(), filesPerRequest, warmer);
+      BlockListFetcher parts = fetcher(filesPerRequest, warmer);
       passAndRetry(parts, warmer);
       for (int times = 0; !ordered && times < REPEATS_MAX && generation() != generation; times++) {
         log.info(
@@ -429,18 +426,14 @@ final class WarmupJob {
       throws IOException, InterruptedException {
     for (int times = 0; findsLoss(warmer) && times < REPEATS_MAX; times++) {
       log.info("warmup job {}: memcached has lost some files; storing them again", id);
-      warmer.beginRetryPass();
-      retry(parts);
-      warmer.finish();
+      retry(parts, warmer);
     }
   }
 
   private boolean findsLoss(BlockWarmer warmer) throws IOException, InterruptedException {
     WarmupVerifier verifier =
         new WarmupVerifier(context.tiers, warmer::isUncached, outcomes, cancellation);
-    pass(
-        new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, verifier),
-        uncounted());
+    pass(fetcher(FILES_PER_REQUEST, verifier), uncounted());
     return verifier.foundLoss();
   }
 
@@ -449,10 +442,12 @@ final class WarmupJob {
     pass(parts, outcomes);
     warmer.finish();
     if (outcomes.filesFailed.get() > 0 && request.windowBytes() == 0) {
-      warmer.beginRetryPass();
-      retry(parts);
-      warmer.finish();
+      retry(parts, warmer);
     }
+  }
+
+  private BlockListFetcher fetcher(int filesPerRequest, BlockListFetcher.FileSink sink) {
+    return new BlockListFetcher(context.tree, request.share(), filesPerRequest, sink);
   }
 
   private void pass(BlockListFetcher parts, WarmupResults into)
@@ -487,7 +482,9 @@ final class WarmupJob {
     return new InodeId(entry.inode());
   }
 
-  private void retry(BlockListFetcher parts) throws IOException, InterruptedException {
+  private void retry(BlockListFetcher parts, BlockWarmer warmer)
+      throws IOException, InterruptedException {
+    warmer.beginRetryPass();
     state = WarmupJobState.RETRYING;
     long unnamed = failed.droppedCount();
     failed.moveTo(part(JobFileKind.RETRY));
@@ -501,6 +498,7 @@ final class WarmupJob {
           retry(entry, walk);
         });
     parts.flush();
+    warmer.finish();
   }
 
   private void retry(WarmupEntry entry, WarmupTreeWalker walk) throws InterruptedException {
@@ -519,14 +517,9 @@ final class WarmupJob {
       if (entry.kind() != Kind.MISSING && WarmupFailureReasons.isNotFound(e)) {
         outcomes.skipped(entry.path(), WarmupFailureReasons.VANISHED);
       } else {
+        String reason = WarmupFailureReasons.of(e);
         outcomes.failed(
-            new WarmupEntry(
-                entry.kind(),
-                entry.path(),
-                entry.after(),
-                WarmupFailureReasons.of(e),
-                entry.inode(),
-                0));
+            new WarmupEntry(entry.kind(), entry.path(), entry.after(), reason, entry.inode(), 0));
       }
     }
   }

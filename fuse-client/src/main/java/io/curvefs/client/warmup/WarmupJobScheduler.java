@@ -309,8 +309,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
     synchronized (this) {
       waiting.remove(job.id());
     }
-    Optional<WarmupJobStatus> end = job.run();
-    end.ifPresentOrElse(status -> ended(job, status), () -> ordered.remove(job));
+    job.run().ifPresentOrElse(status -> ended(job, status), () -> ordered.remove(job));
   }
 
   /**

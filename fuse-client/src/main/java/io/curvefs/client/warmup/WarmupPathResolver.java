@@ -36,8 +36,6 @@ final class WarmupPathResolver {
   }
 
   /**
-   * Creates a resolver.
-   *
    * @param mountPoint the prefix of absolute symbolic links that point into the mount
    */
   WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint) {

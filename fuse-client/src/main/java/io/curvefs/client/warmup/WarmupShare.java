@@ -19,12 +19,8 @@ public record WarmupShare(int host, int hosts) {
   public WarmupShare {
     if (hosts < 1 || hosts > HOSTS_MAX || host < 1 || host > hosts) {
       throw new IllegalArgumentException(
-          "a share must be I/N with I from 1 to N and N up to "
-              + HOSTS_MAX
-              + ": "
-              + host
-              + "/"
-              + hosts);
+          "a share must be I/N with I from 1 to N and N up to %s: %s/%s"
+              .formatted(HOSTS_MAX, host, hosts));
     }
   }
 

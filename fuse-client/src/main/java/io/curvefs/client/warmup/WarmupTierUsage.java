@@ -15,8 +15,4 @@ public record WarmupTierUsage(PersistentCacheTier tier, long files, long bytes, 
   public WarmupTierUsage {
     problem = Objects.requireNonNullElse(problem, "");
   }
-
-  WarmupTierUsage(PersistentCacheTier tier, long files, long bytes) {
-    this(tier, files, bytes, "");
-  }
 }

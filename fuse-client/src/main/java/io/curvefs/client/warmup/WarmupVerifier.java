@@ -1,7 +1,5 @@
 package io.curvefs.client.warmup;
 
-import com.google.protobuf.ByteString;
-import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
@@ -36,7 +34,7 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
       Predicate<InodeId> uncached,
       WarmupResults outcomes,
       CancellationToken stop) {
-    this.memcached = new BlockPresencePrefetcher(tiers, PersistentCacheTier.MEMCACHED);
+    this.memcached = new BlockPresencePrefetcher(tiers);
     this.uncached = uncached;
     this.outcomes = outcomes;
     this.stop = stop;
@@ -96,16 +94,7 @@ final class WarmupVerifier implements BlockListFetcher.FileSink {
     public void failed(String reason) {
       if (!uncached.test(target.inode())) {
         foundLoss = true;
-        long inode = target.inode().value();
-        outcomes.lost(
-            new WarmupEntry(
-                WarmupEntry.Kind.FILE,
-                target.path(),
-                ByteString.EMPTY,
-                reason,
-                inode,
-                target.length()),
-            bytes);
+        outcomes.lost(target.failure(reason), bytes);
       }
     }
 

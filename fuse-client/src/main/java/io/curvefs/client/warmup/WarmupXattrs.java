@@ -201,22 +201,18 @@ public final class WarmupXattrs {
    *     system's root
    */
   private static ByteString toListEntry(ByteString path, ByteString mounted, boolean relative) {
-    ByteString nul = ByteString.copyFrom(new byte[1]);
+    ByteString root = WarmupPathResolver.ROOT;
+    ByteString entry;
     if (path.equals(mounted)) {
-      return WarmupPathResolver.ROOT.concat(nul);
+      entry = root;
+    } else if (path.startsWith(mounted.concat(root))) {
+      entry = path.substring(mounted.size());
+    } else if (relative) {
+      entry = path.startsWith(root) ? path : root.concat(path);
+    } else {
+      entry = ByteString.copyFromUtf8(String.valueOf(WarmupPathListReader.OUTSIDE)).concat(path);
     }
-    if (path.startsWith(mounted.concat(WarmupPathResolver.ROOT))) {
-      return path.substring(mounted.size()).concat(nul);
-    }
-    if (relative) {
-      return (path.startsWith(WarmupPathResolver.ROOT)
-              ? path
-              : WarmupPathResolver.ROOT.concat(path))
-          .concat(nul);
-    }
-    return ByteString.copyFromUtf8(String.valueOf(WarmupPathListReader.OUTSIDE))
-        .concat(path)
-        .concat(nul);
+    return entry.concat(ByteString.copyFrom(new byte[1]));
   }
 
   private static List<ByteString> lines(ByteString text) {

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.id.InodeId;
 import java.io.RandomAccessFile;
 import java.nio.file.Path;
@@ -25,13 +24,7 @@ class OrderedPrefetchWindowTest {
     assertThat(new ProcessBuilder("mkfifo", manifest.toString()).start().waitFor()).isZero();
     OrderedPrefetchWindow window =
         new OrderedPrefetchWindow(
-            1,
-            10,
-            FakeTiers.disk(10),
-            PersistentCacheTier.DISK,
-            manifest,
-            new CancellationToken(),
-            System::nanoTime);
+            1, 10, FakeTiers.disk(10), manifest, new CancellationToken(), System::nanoTime);
     Thread job = new Thread(() -> admit(window));
     job.start();
     while (!isInOpen(job)) {

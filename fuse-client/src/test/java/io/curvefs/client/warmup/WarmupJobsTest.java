@@ -119,8 +119,8 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(check.bytesDone()).isEqualTo(6 * MIB + 100);
     assertThat(check.tiers())
         .containsExactly(
-            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 6 * MIB),
-            new WarmupTierUsage(PersistentCacheTier.MEMCACHED, 0, 2 * MIB));
+            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 6 * MIB, ""),
+            new WarmupTierUsage(PersistentCacheTier.MEMCACHED, 0, 2 * MIB, ""));
   }
 
   @Test
@@ -571,7 +571,7 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(check.filesFailed()).isZero();
     assertThat(check.tiers())
         .containsExactly(
-            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 4 * MIB),
+            new WarmupTierUsage(PersistentCacheTier.DISK, 1, 4 * MIB, ""),
             new WarmupTierUsage(PersistentCacheTier.MEMCACHED, 0, 0, "does not answer"));
   }
 

@@ -210,13 +210,7 @@ class WarmupOrderTest extends JobsInMemory {
 
   private OrderedPrefetchWindow window(long bytesMax, Path manifest) {
     return new OrderedPrefetchWindow(
-        1,
-        bytesMax,
-        tiers,
-        PersistentCacheTier.DISK,
-        manifest,
-        new CancellationToken(),
-        System::nanoTime);
+        1, bytesMax, tiers, manifest, new CancellationToken(), System::nanoTime);
   }
 
   private static BlockListFetcher.TargetFile target(InodeId file, long length) {

@@ -195,7 +195,7 @@ class WarmupRoomTest extends JobsInMemory {
     assertThat(
             run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK), "/f")
                 .tiers())
-        .containsExactly(new WarmupTierUsage(PersistentCacheTier.DISK, 1, 16 * MIB));
+        .containsExactly(new WarmupTierUsage(PersistentCacheTier.DISK, 1, 16 * MIB, ""));
     assertThat(run(add(), "/g").state()).isEqualTo(WarmupJobState.DONE);
   }
 
