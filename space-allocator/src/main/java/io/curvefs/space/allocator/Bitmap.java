@@ -150,7 +150,6 @@ public final class Bitmap {
     return (word(Objects.checkIndex(bit, length)) >>> bit & 1) != 0;
   }
 
-  /** How many bits are set. */
   public int count() {
     return count(0, length);
   }

@@ -31,8 +31,6 @@ final class BlockGroupAllocationMap {
   private boolean closed;
 
   /**
-   * Creates the state from a bitmap.
-   *
    * @param used has the bits of the blocks in use set; this object takes ownership of it
    */
   BlockGroupAllocationMap(BlockGroupId id, Bitmap used) {

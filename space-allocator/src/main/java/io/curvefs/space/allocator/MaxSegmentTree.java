@@ -33,7 +33,6 @@ final class MaxSegmentTree {
     }
   }
 
-  /** Returns the greatest value. */
   int max() {
     return maxima[1];
   }

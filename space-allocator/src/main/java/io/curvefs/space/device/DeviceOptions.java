@@ -30,7 +30,6 @@ public record DeviceOptions(
 
   private static final int FLUSH_FACTOR = 20;
 
-  /** Checks the ranges. */
   public DeviceOptions {
     if (timeout.compareTo(Duration.ofSeconds(1)) < 0
         || timeout.compareTo(Duration.ofHours(1)) > 0) {
@@ -54,7 +53,6 @@ public record DeviceOptions(
     return new DeviceOptions(newTimeout, connectionsMax, verifier, leaseNanos, unused, discards);
   }
 
-  /** Returns a copy with a different number of connections. */
   public DeviceOptions withConnectionsMax(int connections) {
     return new DeviceOptions(timeout, connections, verifier, leaseNanos, unused, discards);
   }

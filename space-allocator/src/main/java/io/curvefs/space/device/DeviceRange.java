@@ -41,15 +41,9 @@ public record DeviceRange(long offset, long length) {
   public DeviceRange within(ReadableDevice device) throws IOException {
     if (end() > device.size()) {
       throw new IOException(
-          device.name()
-              + " has "
-              + device.size()
-              + " bytes, so "
-              + offset
-              + "+"
-              + length
-              + " is out of range. If it was enlarged, this host does not see that yet: rescan"
-              + " the device here.");
+          ("%s has %s bytes, so %s+%s is out of range. If it was enlarged, this host does"
+                  + " not see that yet: rescan the device here.")
+              .formatted(device.name(), device.size(), offset, length));
     }
     return this;
   }

@@ -33,7 +33,6 @@ public record VolumeHeader(
 
   static final int POOL_SET_BYTES_MAX = 64;
 
-  /** Checks the ranges. */
   public VolumeHeader {
     if (number < 0 || generation < 1) {
       throw new IllegalArgumentException("bad volume: " + number + ", generation " + generation);

@@ -73,14 +73,9 @@ public final class VolumeHeaderOperations {
     if (before != null) {
       throw new VolumeRejectedException(
           Reason.ALREADY_FORMATTED,
-          device.name()
-              + " is volume "
-              + before.number()
-              + " of file system "
-              + before.fileSystem()
-              + " since "
-              + before.created()
-              + ". If that file system is gone, format it with --force; its data will be lost.");
+          ("%s is volume %s of file system %s since %s. If that file system is gone,"
+                  + " format it with --force; its data will be lost.")
+              .formatted(device.name(), before.number(), before.fileSystem(), before.created()));
     }
     if (!copies.bothBlank() || !blank(device)) {
       throw new VolumeRejectedException(
@@ -132,13 +127,10 @@ public final class VolumeHeaderOperations {
     if (device.size() < header.deviceBytes()) {
       throw new VolumeRejectedException(
           Reason.SHRUNK,
-          device.name()
-              + " has "
-              + device.size()
-              + " bytes, but its header says "
-              + header.deviceBytes()
-              + ". If it was expanded, this host does not see that yet: rescan the device here."
-              + " If it has shrunk, restore its previous size; data past the end cannot be read.");
+          ("%s has %s bytes, but its header says %s. If it was expanded, this host does"
+                  + " not see that yet: rescan the device here. If it has shrunk, restore its"
+                  + " previous size; data past the end cannot be read.")
+              .formatted(device.name(), device.size(), header.deviceBytes()));
     }
     if (copies.repair(device, header)) {
       LOG.warn(
@@ -154,12 +146,8 @@ public final class VolumeHeaderOperations {
     if (copies.newerVersion() > 0) {
       throw new VolumeRejectedException(
           Reason.NEWER_FORMAT,
-          device.name()
-              + " has a header in format "
-              + copies.newerVersion()
-              + ", but this version supports up to "
-              + VolumeHeaderCodec.VERSION
-              + ". Upgrade curvefs.");
+          "%s has a header in format %s, but this version supports up to %s. Upgrade curvefs."
+              .formatted(device.name(), copies.newerVersion(), VolumeHeaderCodec.VERSION));
     }
     VolumeHeader header = copies.newest();
     if (header == null) {

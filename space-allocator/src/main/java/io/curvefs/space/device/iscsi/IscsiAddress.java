@@ -1,8 +1,8 @@
 package io.curvefs.space.device.iscsi;
 
+import java.util.Objects;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The address of a logical unit: {@code iscsi://[user%password@]host[:port]/target/lun}.
@@ -36,14 +36,10 @@ public record IscsiAddress(String portal, String user, String password, String t
     boolean withPort = portal.matches(".*[^:\\]]:\\d+|\\[.*]:\\d+");
     return new IscsiAddress(
         withPort ? portal : portal + DEFAULT_PORT,
-        orEmpty(parts.group(1)),
-        orEmpty(parts.group(2)),
+        Objects.requireNonNullElse(parts.group(1), ""),
+        Objects.requireNonNullElse(parts.group(2), ""),
         parts.group(4),
         Integer.parseInt(parts.group(5)));
-  }
-
-  private static String orEmpty(@Nullable String text) {
-    return text == null ? "" : text;
   }
 
   /** The URI without user and password. */

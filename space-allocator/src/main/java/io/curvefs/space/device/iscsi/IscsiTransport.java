@@ -24,8 +24,6 @@ final class IscsiTransport implements DeviceTransport {
   private long nextId = IscsiSession.FIRST_TRANSFER;
 
   /**
-   * Wraps a logged-in session.
-   *
    * @param session closed together with this connection
    * @param blockBytes the logical unit's block size
    */

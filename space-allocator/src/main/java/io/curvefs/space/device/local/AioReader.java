@@ -25,8 +25,6 @@ final class AioReader {
   private final Deque<AioContext> idle = new ConcurrentLinkedDeque<>();
 
   /**
-   * Creates a reader.
-   *
    * @param descriptor opened for direct I/O; if negative, this reader is disabled
    */
   AioReader(int descriptor, BlockingIoPool lanes) {

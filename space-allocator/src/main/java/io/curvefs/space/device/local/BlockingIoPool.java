@@ -1,6 +1,7 @@
 package io.curvefs.space.device.local;
 
 import io.curvefs.space.device.DeviceTimeoutException;
+import io.curvefs.space.device.UninterruptibleWait;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -168,13 +169,8 @@ final class BlockingIoPool {
 
   private DeviceTimeoutException timeout(String what, long nanosMax) {
     return new DeviceTimeoutException(
-        device
-            + ": "
-            + what
-            + " within "
-            + TimeUnit.NANOSECONDS.toSeconds(nanosMax)
-            + " s. "
-            + REMEDY);
+        "%s: %s within %s s. %s"
+            .formatted(device, what, TimeUnit.NANOSECONDS.toSeconds(nanosMax), REMEDY));
   }
 
   private static IOException toIoException(ExecutionException e) {
@@ -194,25 +190,13 @@ final class BlockingIoPool {
    * is shut down.
    */
   boolean shutDown() {
-    boolean interrupted = Thread.interrupted();
-    long deadline = System.nanoTime() + timeoutNanos;
-    try {
-      while (true) {
-        try {
-          boolean idle =
-              permits.tryAcquire(THREADS_MAX, deadline - System.nanoTime(), TimeUnit.NANOSECONDS);
-          if (idle) {
-            threads.shutdown();
-          }
-          return idle;
-        } catch (InterruptedException e) {
-          interrupted = true;
-        }
-      }
-    } finally {
-      if (interrupted) {
-        Thread.currentThread().interrupt();
-      }
+    boolean idle =
+        UninterruptibleWait.until(
+            System.nanoTime() + timeoutNanos,
+            left -> permits.tryAcquire(THREADS_MAX, left, TimeUnit.NANOSECONDS));
+    if (idle) {
+      threads.shutdown();
     }
+    return idle;
   }
 }

@@ -207,8 +207,9 @@ public final class LocalDevice implements BlockDevice {
   public void write(ByteBuffer from, long offset) throws IOException {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
+    long generation;
     do {
-      long generation = writeTracker.generation();
+      generation = writeTracker.generation();
       run(
           "a write",
           () -> {
@@ -218,10 +219,7 @@ public final class LocalDevice implements BlockDevice {
             }
             return from; // keeps the buffer reachable: the thread may outlast this call
           });
-      if (writeTracker.recordWrite(generation)) {
-        return;
-      }
-    } while (true);
+    } while (!writeTracker.recordWrite(generation));
   }
 
   @Override

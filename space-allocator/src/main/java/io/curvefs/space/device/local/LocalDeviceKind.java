@@ -65,13 +65,8 @@ enum LocalDeviceKind {
       int mode = (Integer) Files.getAttribute(path, "unix:mode");
       if ((mode & TYPE_MASK) != type) {
         throw new IOException(
-            name
-                + ": "
-                + path
-                + " is not a "
-                + description
-                + ". "
-                + wrongTypeHint(mode & TYPE_MASK, path));
+            "%s: %s is not a %s. %s"
+                .formatted(name, path, description, wrongTypeHint(mode & TYPE_MASK, path)));
       }
     } catch (NoSuchFileException e) {
       throw new IOException(name + ": there is no " + path + ". " + missingHint(path), e);

@@ -10,7 +10,6 @@ import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Optional;
 
 /**
  * Properties of a block device that a local process serves through the kernel's NBD client
@@ -110,18 +109,14 @@ record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
     List<String> words = new ArrayList<>();
     command.forEach(word -> words.addAll(Arrays.asList(word.split("=", 2))));
     int option = words.indexOf("--timeout");
-    return option < 0 || option + 1 == words.size()
-        ? CURVE_TIMEOUT
-        : seconds(words.get(option + 1)).orElse(CURVE_TIMEOUT);
-  }
-
-  private static Optional<Duration> seconds(String text) {
+    if (option < 0 || option + 1 == words.size()) {
+      return CURVE_TIMEOUT;
+    }
     try {
-      long seconds = Long.parseLong(text);
-      return Optional.of(
-          seconds == 0 ? ChronoUnit.FOREVER.getDuration() : Duration.ofSeconds(seconds));
+      long seconds = Long.parseLong(words.get(option + 1));
+      return seconds == 0 ? ChronoUnit.FOREVER.getDuration() : Duration.ofSeconds(seconds);
     } catch (NumberFormatException e) {
-      return Optional.empty();
+      return CURVE_TIMEOUT;
     }
   }
 

@@ -1,6 +1,5 @@
 package io.curvefs.space.device.nbd;
 
-import io.curvefs.runtime.libc.LibC;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;
@@ -83,7 +82,7 @@ public final class NbdConnector implements DeviceConnector {
   private void handshake(long handle, long deadlineNanos) throws IOException {
     try (Poller poller = new Poller()) {
       while (functions.nbd_aio_is_ready(handle) != 1) {
-        if (functions.nbd_aio_is_dead(handle) == 1 || functions.nbd_aio_is_closed(handle) == 1) {
+        if (NbdTransport.isDead(functions, handle)) {
           throw new ConnectionLostException("the server closed the connection");
         }
         long left = deadlineNanos - System.nanoTime();
@@ -132,11 +131,5 @@ public final class NbdConnector implements DeviceConnector {
     if (result < 0) {
       throw new IOException(library.error());
     }
-  }
-
-  /** Converts a libnbd direction to poll(2) event bits. */
-  static int pollEvents(int direction) {
-    return ((direction & LibNbd.DIRECTION_READ) != 0 ? LibC.POLLIN : 0)
-        | ((direction & LibNbd.DIRECTION_WRITE) != 0 ? LibC.POLLOUT : 0);
   }
 }

@@ -21,8 +21,6 @@ final class NbdTransport implements DeviceTransport {
   private int inFlight;
 
   /**
-   * Wraps a connected handle.
-   *
    * @param handle closed together with this transport
    */
   NbdTransport(NbdLibrary library, long handle, RemoteDeviceProperties export) {
@@ -48,7 +46,9 @@ final class NbdTransport implements DeviceTransport {
   }
 
   static int events(LibNbd functions, long handle) {
-    return NbdConnector.pollEvents(functions.nbd_aio_get_direction(handle));
+    int direction = functions.nbd_aio_get_direction(handle);
+    return ((direction & LibNbd.DIRECTION_READ) != 0 ? LibC.POLLIN : 0)
+        | ((direction & LibNbd.DIRECTION_WRITE) != 0 ? LibC.POLLOUT : 0);
   }
 
   @Override
@@ -65,7 +65,7 @@ final class NbdTransport implements DeviceTransport {
     }
     if (id < 0) {
       String error = library.error();
-      throw dead() ? new ConnectionLostException(error) : new IOException(error);
+      throw isDead(functions, handle) ? new ConnectionLostException(error) : new IOException(error);
     }
     inFlight++;
     return id;
@@ -74,12 +74,12 @@ final class NbdTransport implements DeviceTransport {
   @Override
   public void service(int ready) throws ConnectionLostException {
     service(library, handle, ready);
-    if (dead()) {
+    if (isDead(functions, handle)) {
       throw new ConnectionLostException("the server closed the connection");
     }
   }
 
-  private boolean dead() {
+  static boolean isDead(LibNbd functions, long handle) {
     return functions.nbd_aio_is_dead(handle) == 1 || functions.nbd_aio_is_closed(handle) == 1;
   }
 

@@ -70,12 +70,8 @@ public final class BlockDeviceFactory {
                 + " 'lsblk' lists its block devices.");
       }
       throw new IOException(
-          device.name()
-              + " is too small for a volume: "
-              + device.size()
-              + " bytes, and at least "
-              + BYTES_MIN
-              + " are needed. Enlarge it first.");
+          "%s is too small for a volume: %s bytes, and at least %s are needed. Enlarge it first."
+              .formatted(device.name(), device.size(), BYTES_MIN));
     }
     return device;
   }
@@ -91,7 +87,7 @@ public final class BlockDeviceFactory {
     if (text.startsWith("iscsi:")) {
       // The user%password syntax is not a valid URI.
       IscsiAddress address = IscsiAddress.parse(text);
-      return RemoteDevice.open(new IscsiConnector(address), options);
+      return new RemoteDevice(new IscsiConnector(address), options);
     }
     URI uri = parse(text);
     String scheme = uri.getScheme() == null ? "" : uri.getScheme();
@@ -102,7 +98,7 @@ public final class BlockDeviceFactory {
       case "block" ->
           IdentityCheckedDevice.of(LocalDevice.block(name, blockPath(uri), options), options);
       case "nbd", "nbd+unix" ->
-          RemoteDevice.open(new NbdConnector(text, NbdAddress.parse(uri)), options);
+          new RemoteDevice(new NbdConnector(text, NbdAddress.parse(uri)), options);
       default ->
           throw new IllegalArgumentException(
               "'" + text + "' is not a supported volume URI. It must be one of: " + FORMS);

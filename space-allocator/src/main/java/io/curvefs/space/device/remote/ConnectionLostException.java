@@ -6,7 +6,6 @@ import java.io.IOException;
 public final class ConnectionLostException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Creates an exception whose message describes the failure. */
   public ConnectionLostException(String message) {
     super(message);
   }

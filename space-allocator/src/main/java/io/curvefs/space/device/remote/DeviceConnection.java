@@ -89,8 +89,6 @@ final class DeviceConnection {
   private boolean written;
 
   /**
-   * Wraps a connected transport.
-   *
    * @param name the device's name for messages
    * @param transport closed together with this connection
    * @param identity verifies that the device is the expected one

@@ -5,6 +5,7 @@ import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.DeviceVerifier;
+import io.curvefs.space.device.UninterruptibleWait;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.flush.UnflushedWriteTracker;
 import io.curvefs.space.device.identity.DeviceIdentityCheck;
@@ -15,7 +16,6 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -89,11 +89,8 @@ final class DeviceConnectionPool {
       throw e;
     } catch (IOException e) {
       throw new IOException(
-          connector.name()
-              + " cannot be opened: "
-              + e.getMessage()
-              + ". "
-              + connector.troubleshootingHint(),
+          "%s cannot be opened: %s. %s"
+              .formatted(connector.name(), e.getMessage(), connector.troubleshootingHint()),
           e);
     }
   }
@@ -148,11 +145,8 @@ final class DeviceConnectionPool {
       long left = deadlineNanos - System.nanoTime();
       if (left <= 0) {
         throw new DeviceTimeoutException(
-            connector.name()
-                + " could not be reached: "
-                + reason
-                + ". "
-                + connector.troubleshootingHint());
+            "%s could not be reached: %s. %s"
+                .formatted(connector.name(), reason, connector.troubleshootingHint()));
       }
       pause(Math.min(pause, left));
       pause = BACKOFF_NANOS.after(pause);
@@ -160,19 +154,16 @@ final class DeviceConnectionPool {
   }
 
   private static void pause(long nanos) {
-    long end = System.nanoTime() + nanos;
-    boolean interrupted = Thread.interrupted();
-    for (long left = nanos; left > 0; left = end - System.nanoTime()) {
-      LockSupport.parkNanos(left);
-      interrupted |= Thread.interrupted();
-    }
-    if (interrupted) {
-      Thread.currentThread().interrupt();
-    }
+    UninterruptibleWait.until(
+        System.nanoTime() + nanos,
+        left -> {
+          TimeUnit.NANOSECONDS.sleep(left);
+          return true;
+        });
   }
 
   private List<DeviceConnection> connect(long deadlineNanos) throws IOException {
-    if (!DeadlineLockAcquirer.acquire(connecting, deadlineNanos)) {
+    if (!UninterruptibleWait.tryLock(connecting, deadlineNanos)) {
       throw new IOException("connecting timed out");
     }
     try {

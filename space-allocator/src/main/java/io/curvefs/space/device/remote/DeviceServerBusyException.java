@@ -6,7 +6,6 @@ import java.io.IOException;
 public final class DeviceServerBusyException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Creates an exception with the server's message. */
   public DeviceServerBusyException(String message) {
     super(message);
   }

@@ -7,6 +7,7 @@ import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
+import io.curvefs.space.device.UninterruptibleWait;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.flush.FlushCoalescer;
 import io.curvefs.space.device.flush.UnflushedWriteTracker;
@@ -52,7 +53,8 @@ public final class RemoteDevice implements BlockDevice {
 
   private volatile boolean closed;
 
-  private RemoteDevice(DeviceConnector connector, DeviceOptions options) throws IOException {
+  /** Opens a device. The first connection is not retried. */
+  public RemoteDevice(DeviceConnector connector, DeviceOptions options) throws IOException {
     this.connector = connector;
     this.timeoutNanos = options.timeout().toNanos();
     this.leaseNanos = options.leaseNanos();
@@ -61,12 +63,6 @@ public final class RemoteDevice implements BlockDevice {
     this.connections = new DeviceConnectionPool(connector, writeTracker, options);
     this.export = connections.connectInitially(deadline());
     connections.startIdleService();
-  }
-
-  /** Opens a device. The first connection is not retried. */
-  public static RemoteDevice open(DeviceConnector connector, DeviceOptions options)
-      throws IOException {
-    return new RemoteDevice(connector, options);
   }
 
   private long deadline() {
@@ -93,7 +89,7 @@ public final class RemoteDevice implements BlockDevice {
     requireOpen();
     long deadline = deadline();
     flush();
-    if (!DeadlineLockAcquirer.acquire(reconnectLock.writeLock(), deadline)) {
+    if (!UninterruptibleWait.tryLock(reconnectLock.writeLock(), deadline)) {
       throw timeout("operations in flight did not complete");
     }
     try {
@@ -257,7 +253,7 @@ public final class RemoteDevice implements BlockDevice {
 
   /** Retries an attempt until it succeeds, fails permanently, or the deadline passes. */
   private void retry(long deadline, RetryableOperation attempt) throws IOException {
-    if (!DeadlineLockAcquirer.acquire(reconnectLock.readLock(), deadline)) {
+    if (!UninterruptibleWait.tryLock(reconnectLock.readLock(), deadline)) {
       throw timeout("its size is being checked");
     }
     try {
@@ -285,12 +281,11 @@ public final class RemoteDevice implements BlockDevice {
 
   private DeviceTimeoutException timeout(String reason) {
     return new DeviceTimeoutException(
-        name()
-            + " did not respond within "
-            + TimeUnit.NANOSECONDS.toSeconds(timeoutNanos)
-            + " s: "
-            + reason
-            + ". "
-            + connector.troubleshootingHint());
+        "%s did not respond within %s s: %s. %s"
+            .formatted(
+                name(),
+                TimeUnit.NANOSECONDS.toSeconds(timeoutNanos),
+                reason,
+                connector.troubleshootingHint()));
   }
 }

@@ -6,7 +6,6 @@ import java.io.IOException;
 public final class UnsupportedDeviceOpException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Creates an exception with the server's message. */
   public UnsupportedDeviceOpException(String message) {
     super(message);
   }

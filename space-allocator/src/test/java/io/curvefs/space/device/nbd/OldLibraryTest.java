@@ -47,7 +47,7 @@ class OldLibraryTest {
     try (NbdServer server = NbdServer.nbdkitOnSocket(directory, "memory", "64M")) {
       NbdConnector connector =
           new NbdConnector(server.uri(), NbdAddress.parse(URI.create(server.uri())), library());
-      try (BlockDevice device = RemoteDevice.open(connector, DeviceOptions.DEFAULT)) {
+      try (BlockDevice device = new RemoteDevice(connector, DeviceOptions.DEFAULT)) {
         ByteBuffer content = Blocks.random(1 << 20, 1);
         device.write(content, 0);
         device.flush();

@@ -97,7 +97,7 @@ class IdleConnectionTest {
             return "";
           }
         };
-    try (BlockDevice device = RemoteDevice.open(connector, DeviceOptions.DEFAULT)) {
+    try (BlockDevice device = new RemoteDevice(connector, DeviceOptions.DEFAULT)) {
       wire.ask();
       assertThat(wire.answered.await(20, TimeUnit.SECONDS)).as("two answers").isTrue();
       assertThat(device.epoch()).isZero();
