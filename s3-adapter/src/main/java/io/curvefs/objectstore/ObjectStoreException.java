@@ -13,7 +13,7 @@ public final class ObjectStoreException extends IOException {
   public enum Kind {
     /** No object has this key. */
     NOT_FOUND,
-    /** The object is no longer the version that was requested from a {@link SourceBucket}. */
+    /** The object is no longer the version that was requested from an import source. */
     CHANGED,
     /** The object is in an archive storage class and must be restored before it can be read. */
     ARCHIVED,

@@ -1,7 +1,7 @@
 package io.curvefs.objectstore;
 
 /**
- * One version of an object in a {@link SourceBucket}.
+ * One version of an object in an import source.
  *
  * @param bytes the object's size
  * @param etag never empty; quotes around it are removed

@@ -56,13 +56,6 @@ public final class S3ObjectStore implements ObjectStore {
 
   S3ObjectStore(
       Supplier<S3Location> locationSupplier,
-      S3ConnectionLimits limits,
-      ObjectStoreMetrics metrics) {
-    this(locationSupplier, CaBundle.OF_PROCESS, limits, metrics);
-  }
-
-  S3ObjectStore(
-      Supplier<S3Location> locationSupplier,
       CaBundle trusted,
       S3ConnectionLimits limits,
       ObjectStoreMetrics metrics) {
@@ -104,7 +97,8 @@ public final class S3ObjectStore implements ObjectStore {
    */
   public static S3ObjectStore open(
       Supplier<S3Location> locationSupplier, S3ConnectionLimits limits) {
-    return new S3ObjectStore(locationSupplier, limits, new ObjectStoreMetrics());
+    return new S3ObjectStore(
+        locationSupplier, CaBundle.OF_PROCESS, limits, new ObjectStoreMetrics());
   }
 
   /**

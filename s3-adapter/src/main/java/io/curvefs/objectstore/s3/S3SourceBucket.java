@@ -4,7 +4,6 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.SourceBucket;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -13,33 +12,49 @@ import java.util.Map;
 import java.util.function.Supplier;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
-/** A bucket of an S3 service from which files are imported. Thread-safe. */
-public final class S3SourceBucket implements SourceBucket {
+/**
+ * Read-only access to a bucket from which files are imported. Its owner may replace or delete an
+ * object at any time, so every read names the version that it expects.
+ *
+ * <p>Thread-safe. Every call blocks, is interruptible, and ends within the store's timeout; by then
+ * transient failures have already been retried.
+ */
+final class S3SourceBucket implements AutoCloseable {
   private final S3ObjectStore store;
 
-  private S3SourceBucket(S3ObjectStore store) {
-    this.store = store;
-  }
-
-  /** Opens a bucket without any network access. */
-  public static S3SourceBucket open(S3Location location, S3ConnectionLimits limits) {
-    return open(() -> location, limits, new ObjectStoreMetrics());
-  }
-
   /**
-   * Opens a bucket whose location or credentials may change while it is in use.
+   * Opens a bucket without any network access. Its location or credentials may change while it is
+   * in use.
    *
    * @param location queried several times per request
    * @param metrics may be shared with other buckets
    */
-  public static S3SourceBucket open(
+  S3SourceBucket(
       Supplier<S3Location> location, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
-    return new S3SourceBucket(new S3ObjectStore(location, limits, metrics));
+    store = new S3ObjectStore(location, CaBundle.OF_PROCESS, limits, metrics);
   }
 
-  @Override
-  public void read(ObjectVersion object, long offset, List<ByteBuffer> into)
-      throws ObjectStoreException {
+  /**
+   * Checks that a version can still be read, by reading its first byte. Sends no request for an
+   * empty object.
+   *
+   * @throws ObjectStoreException as {@link #read}
+   */
+  void verify(ObjectVersion object) throws ObjectStoreException {
+    if (object.bytes() > 0) {
+      read(object, 0, List.of(ByteBuffer.allocate(1)));
+    }
+  }
+
+  /**
+   * Reads a range of one version of an object, filling the buffers exactly. Their positions and
+   * limits do not change. After a failure, their contents are undefined.
+   *
+   * @param into buffers with at least 1 byte remaining; the range must be within the object
+   * @throws ObjectStoreException {@code CHANGED} if the object was replaced, {@code NOT_FOUND} if
+   *     it was deleted, {@code ARCHIVED} if it must be restored first
+   */
+  void read(ObjectVersion object, long offset, List<ByteBuffer> into) throws ObjectStoreException {
     int length = Math.toIntExact(into.stream().mapToLong(ByteBuffer::remaining).sum());
     S3GetBodyReader reader =
         new S3GetBodyReader(object.bytes(), offset, length, into, object, true, metrics());
@@ -108,11 +123,11 @@ public final class S3SourceBucket implements SourceBucket {
     return Duration.ofNanos(deadlineNanos - System.nanoTime());
   }
 
-  @Override
-  public ObjectStoreMetrics metrics() {
+  ObjectStoreMetrics metrics() {
     return store.metrics();
   }
 
+  /** Stops the threads and closes the connections. Idempotent. */
   @Override
   public void close() {
     store.close();

@@ -6,7 +6,6 @@ import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.SourceBucket;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedObject;
@@ -27,7 +26,7 @@ public final class SourceBuckets implements AutoCloseable {
   private final ObjectStoreMetrics metrics;
 
   /** By source id. Entries are added under this object's lock. */
-  private final Map<Integer, SourceBucket> buckets = new ConcurrentHashMap<>();
+  private final Map<Integer, S3SourceBucket> buckets = new ConcurrentHashMap<>();
 
   @GuardedBy("this")
   private boolean closed;
@@ -46,13 +45,8 @@ public final class SourceBuckets implements AutoCloseable {
     this.metrics = metrics;
   }
 
-  /** Creates the buckets for a command, which does not follow changes to the sources. */
-  public static SourceBuckets of(FileSystem fileSystem, S3ConnectionLimits limits) {
-    return new SourceBuckets(() -> fileSystem, limits, new ObjectStoreMetrics());
-  }
-
   /**
-   * Reads a range of an imported slice; see {@link SourceBucket#read}.
+   * Reads a range of an imported slice; see {@link S3SourceBucket#read}.
    *
    * @param sliceOffset relative to the object's {@code offset}
    * @throws ObjectStoreException also {@code REJECTED}, if the source is not registered
@@ -63,7 +57,7 @@ public final class SourceBuckets implements AutoCloseable {
     bucket(source).read(version(source, object), object.getOffset() + sliceOffset, into);
   }
 
-  /** Checks that an imported object can still be read; see {@link SourceBucket#verify}. */
+  /** Checks that an imported object can still be read; see {@link S3SourceBucket#verify}. */
   public void verify(ImportedObject object) throws ObjectStoreException {
     ImportSource source = sourceOf(object);
     bucket(source).verify(version(source, object));
@@ -94,18 +88,18 @@ public final class SourceBuckets implements AutoCloseable {
     }
   }
 
-  private SourceBucket bucket(ImportSource source) throws ObjectStoreException {
-    SourceBucket bucket = buckets.get(source.getId());
+  private S3SourceBucket bucket(ImportSource source) throws ObjectStoreException {
+    S3SourceBucket bucket = buckets.get(source.getId());
     return bucket != null ? bucket : open(source);
   }
 
-  private synchronized SourceBucket open(ImportSource source) throws ObjectStoreException {
+  private synchronized S3SourceBucket open(ImportSource source) throws ObjectStoreException {
     if (closed) {
       throw new ObjectStoreException(
           Kind.REJECTED, "reading " + ImportSources.url(source) + " failed: the store is closed");
     }
     return buckets.computeIfAbsent(
-        source.getId(), id -> S3SourceBucket.open(new CurrentLocation(source), limits, metrics));
+        source.getId(), id -> new S3SourceBucket(new CurrentLocation(source), limits, metrics));
   }
 
   /** The location of one source. Keeps the last one if the source is removed during a request. */
@@ -142,6 +136,6 @@ public final class SourceBuckets implements AutoCloseable {
     synchronized (this) {
       closed = true;
     }
-    buckets.values().forEach(SourceBucket::close);
+    buckets.values().forEach(S3SourceBucket::close);
   }
 }

@@ -8,10 +8,10 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import com.sun.net.httpserver.HttpServer;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.SourceBucket;
 import io.curvefs.objectstore.testing.MemoryBucket;
 import io.curvefs.objectstore.testing.MemoryObject;
 import io.curvefs.objectstore.testing.MemoryS3Server;
@@ -33,13 +33,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 class S3SourceBucketTest {
   private MemoryS3Server s3;
   private MemoryBucket objects;
-  private SourceBucket source;
+  private S3SourceBucket source;
 
   @BeforeEach
   void start() throws IOException {
     s3 = MemoryS3Server.start();
     objects = s3.bucket("datasets");
-    source = S3SourceBucket.open(s3.location("datasets"), S3ConnectionLimits.DEFAULTS);
+    source = open(s3.location("datasets"));
   }
 
   @AfterEach
@@ -51,10 +51,12 @@ class S3SourceBucketTest {
 
   private void reopen(String endpoint, S3Credentials credentials) {
     source.close();
-    source =
-        S3SourceBucket.open(
-            new S3Location("datasets", endpoint, "us-east-1", credentials),
-            S3ConnectionLimits.DEFAULTS);
+    source = open(new S3Location("datasets", endpoint, "us-east-1", credentials));
+  }
+
+  private static S3SourceBucket open(S3Location location) {
+    return new S3SourceBucket(
+        () -> location, S3ConnectionLimits.DEFAULTS, new ObjectStoreMetrics());
   }
 
   private static ObjectVersion versionOf(MemoryObject object) {
