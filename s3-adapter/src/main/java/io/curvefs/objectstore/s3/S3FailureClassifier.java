@@ -331,7 +331,7 @@ final class S3FailureClassifier {
     return (end < 0 ? text : text.substring(0, end)).lines().findFirst().orElse("");
   }
 
-  private static String code(AwsServiceException response) {
+  static String code(AwsServiceException response) {
     String code =
         response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorCode();
     return code == null ? "" : code;

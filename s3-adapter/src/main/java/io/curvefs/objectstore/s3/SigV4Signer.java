@@ -1,8 +1,8 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.runtime.io.Checksums;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
-import java.security.MessageDigest;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
@@ -83,7 +83,8 @@ final class SigV4Signer {
 
     String day = time.substring(0, DAY_CHARS);
     String scope = day + "/" + region + "/s3/aws4_request";
-    String signed = ALGORITHM + "\n" + time + "\n" + scope + "\n" + hex(sha256(request.toString()));
+    byte[] hash = Checksums.sha256(request.toString().getBytes(StandardCharsets.UTF_8));
+    String signed = ALGORITHM + "\n" + time + "\n" + scope + "\n" + hex(hash);
     headers.put(
         "authorization",
         ALGORITHM
@@ -109,14 +110,6 @@ final class SigV4Signer {
       last = known;
     }
     return known.key;
-  }
-
-  private static byte[] sha256(String text) {
-    try {
-      return MessageDigest.getInstance("SHA-256").digest(text.getBytes(StandardCharsets.UTF_8));
-    } catch (GeneralSecurityException e) {
-      throw new IllegalStateException(e); // every JVM has it
-    }
   }
 
   private static byte[] mac(SecretKeySpec key, String text) {

@@ -9,8 +9,8 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
+import java.util.zip.CRC32C;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
 /** The checksums that a store can verify on upload, in the order of their cost. */
@@ -43,7 +43,8 @@ enum UploadChecksum {
    */
   UploadChecksum demandedBy(AwsServiceException response) {
     String text =
-        (code(response) + " " + response.awsErrorDetails().errorMessage()).toLowerCase(Locale.ROOT);
+        (S3FailureClassifier.code(response) + " " + response.awsErrorDetails().errorMessage())
+            .toLowerCase(Locale.ROOT);
     boolean isDemand =
         response.statusCode() == 400
             && !isMismatch(response)
@@ -55,7 +56,7 @@ enum UploadChecksum {
   }
 
   static boolean isMismatch(AwsServiceException response) {
-    return MISMATCH_CODES.contains(code(response));
+    return MISMATCH_CODES.contains(S3FailureClassifier.code(response));
   }
 
   /** Returns the failure for a mismatch, which is retried a few times. */
@@ -80,9 +81,5 @@ enum UploadChecksum {
 
   private static String base64(byte[] bytes) {
     return Base64.getEncoder().encodeToString(bytes);
-  }
-
-  private static String code(AwsServiceException response) {
-    return Objects.requireNonNullElse(response.awsErrorDetails().errorCode(), "");
   }
 }
