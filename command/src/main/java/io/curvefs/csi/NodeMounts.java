@@ -41,20 +41,11 @@ final class NodeMounts {
         .filter(MountTable::isSharedWith)
         .anyMatch(
             process -> {
-              List<String> words = commandLine(process);
+              List<String> words = CurvefsHome.commandLine(process);
               return words.contains(FileNameCodec.of(staging))
                   && (MountSupervisor.isSupervisor(process)
                       || words.containsAll(List.of(CurvefsHome.MAIN_CLASS, "mount")));
             });
-  }
-
-  private static List<String> commandLine(ProcessHandle process) {
-    try {
-      Path file = Path.of("/proc", Long.toString(process.pid()), "cmdline");
-      return List.of(FileNameCodec.of(Files.readAllBytes(file)).split("\0"));
-    } catch (IOException e) {
-      return List.of(); // it has exited
-    }
   }
 
   /**

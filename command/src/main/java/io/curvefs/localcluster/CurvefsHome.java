@@ -1,8 +1,10 @@
 package io.curvefs.localcluster;
 
+import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 
 /**
  * The checkout whose commands are run.
@@ -12,6 +14,16 @@ import java.nio.file.Path;
 public record CurvefsHome(Path directory) {
   /** The main class by which running CurveFS processes of every version are recognized. */
   public static final String MAIN_CLASS = "io.curvefs.client.cli.Curvefs";
+
+  /** Returns the command line of a process; empty if it has exited or belongs to another user. */
+  public static List<String> commandLine(ProcessHandle process) {
+    try {
+      Path file = Path.of("/proc", Long.toString(process.pid()), "cmdline");
+      return List.of(FileNameCodec.of(Files.readAllBytes(file)).split("\0"));
+    } catch (IOException e) {
+      return List.of();
+    }
+  }
 
   /** Returns the checkout that this process was started from. */
   public static CurvefsHome ofThisProcess() throws IOException {

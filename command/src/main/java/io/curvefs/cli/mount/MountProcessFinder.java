@@ -8,7 +8,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -16,8 +15,6 @@ import java.util.stream.Stream;
 
 /** Finds the process of an unresponsive mount by its command line; see proc(5). */
 final class MountProcessFinder {
-  private static final Path PROC = Path.of("/proc");
-
   private MountProcessFinder() {}
 
   /**
@@ -27,7 +24,7 @@ final class MountProcessFinder {
   static Optional<ProcessHandle> of(Path mountPoint) {
     return ProcessHandle.allProcesses()
         .filter(MountTable::isSharedWith)
-        .filter(process -> mounts(PROC.resolve(Long.toString(process.pid())), mountPoint))
+        .filter(process -> mounts(process, mountPoint))
         .max(Comparator.comparing(process -> process.info().startInstant().orElse(Instant.MIN)));
   }
 
@@ -36,8 +33,7 @@ final class MountProcessFinder {
    * journal or belongs to another user.
    */
   static Optional<Path> journal(ProcessHandle process) {
-    Path descriptors = PROC.resolve(Long.toString(process.pid())).resolve("fd");
-    try (Stream<Path> open = Files.list(descriptors)) {
+    try (Stream<Path> open = Files.list(procFile(process, "fd"))) {
       return open.flatMap(descriptor -> target(descriptor).stream())
           .filter(JournalSegmentDirectory::isSegment)
           .map(Path::getParent)
@@ -53,11 +49,15 @@ final class MountProcessFinder {
    */
   static boolean hasExited(ProcessHandle process) {
     try {
-      String status = Files.readString(PROC.resolve(Long.toString(process.pid())).resolve("stat"));
+      String status = Files.readString(procFile(process, "stat"));
       return status.startsWith("Z", status.lastIndexOf(')') + 2);
     } catch (IOException e) {
       return !process.isAlive();
     }
+  }
+
+  private static Path procFile(ProcessHandle process, String name) {
+    return Path.of("/proc", Long.toString(process.pid()), name);
   }
 
   private static Optional<Path> target(Path descriptor) {
@@ -68,29 +68,24 @@ final class MountProcessFinder {
     }
   }
 
-  private static boolean mounts(Path process, Path mountPoint) {
-    try {
-      byte[] commandLine = Files.readAllBytes(process.resolve("cmdline"));
-      List<String> words = Arrays.asList(FileNameCodec.of(commandLine).split("\0"));
-      int command = words.indexOf(CurvefsHome.MAIN_CLASS) + 1;
-      return command > 0
-          && command < words.size()
-          && words.get(command).equals("mount")
-          && words.subList(command + 1, words.size()).stream()
-              .anyMatch(word -> resolvesTo(word, process, mountPoint));
-    } catch (IOException e) {
-      return false; // the process has exited or belongs to another user
-    }
+  private static boolean mounts(ProcessHandle process, Path mountPoint) {
+    List<String> words = CurvefsHome.commandLine(process);
+    int command = words.indexOf(CurvefsHome.MAIN_CLASS) + 1;
+    return command > 0
+        && command < words.size()
+        && words.get(command).equals("mount")
+        && words.subList(command + 1, words.size()).stream()
+            .anyMatch(word -> resolvesTo(word, process, mountPoint));
   }
 
   /**
    * Returns whether a command-line argument resolves to the mount point, relative to the process's
    * working directory.
    */
-  private static boolean resolvesTo(String word, Path process, Path mountPoint) {
+  private static boolean resolvesTo(String word, ProcessHandle process, Path mountPoint) {
     try {
       Path named =
-          Files.readSymbolicLink(process.resolve("cwd"))
+          Files.readSymbolicLink(procFile(process, "cwd"))
               .resolve(FileNameCodec.path(word))
               .normalize();
       return named.equals(mountPoint) || named.toRealPath().equals(mountPoint);

@@ -64,12 +64,22 @@ public final class UmountCommand implements Callable<Integer> {
   /** Whether the mount responds to control requests. It does not during a metaserver outage. */
   private boolean isResponsive;
 
+  /** Runs the command without options. */
+  public static void unmount(Path directory) throws Exception {
+    UmountCommand command = new UmountCommand();
+    command.directory = directory;
+    command.call();
+  }
+
+  static MountTable.MountEntry requireMount(Path directory) throws IOException {
+    return MountTable.at(directory)
+        .filter(MountTable.MountEntry::isCurveFs)
+        .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"));
+  }
+
   @Override
   public Integer call() throws Exception {
-    MountTable.MountEntry mounted =
-        MountTable.at(directory)
-            .filter(MountTable.MountEntry::isCurveFs)
-            .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"));
+    MountTable.MountEntry mounted = requireMount(directory);
     Path absolute = mounted.point();
     Optional<ProcessHandle> worker;
     try {

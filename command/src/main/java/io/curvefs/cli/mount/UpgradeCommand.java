@@ -2,11 +2,9 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.CurvefsHome;
 import java.io.File;
-import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,11 +36,7 @@ public final class UpgradeCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    Path point =
-        MountTable.at(directory)
-            .filter(MountTable.MountEntry::isCurveFs)
-            .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"))
-            .point();
+    Path point = UmountCommand.requireMount(directory).point();
     long worker =
         MountSupervisor.upgrade(
             MountControlClient.containing(point),

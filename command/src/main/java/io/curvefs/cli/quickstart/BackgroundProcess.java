@@ -83,20 +83,13 @@ final class BackgroundProcess {
   }
 
   private boolean isOurs(ProcessHandle process) {
-    try {
-      String line =
-          Files.readString(
-              Path.of("/proc", Long.toString(process.pid()), "cmdline"), StandardCharsets.UTF_8);
-      List<String> arguments = List.of(line.split("\0"));
-      if (MountSupervisor.isSupervisor(process)) { // it has the mount's arguments only
-        return Collections.indexOfSubList(arguments, command.subList(1, command.size())) >= 0;
-      }
-      int main = arguments.indexOf(CurvefsHome.MAIN_CLASS);
-      return main >= 0
-          && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;
-    } catch (IOException e) {
-      return false; // it has exited or belongs to another user
+    List<String> arguments = CurvefsHome.commandLine(process);
+    if (MountSupervisor.isSupervisor(process)) { // it has the mount's arguments only
+      return Collections.indexOfSubList(arguments, command.subList(1, command.size())) >= 0;
     }
+    int main = arguments.indexOf(CurvefsHome.MAIN_CLASS);
+    return main >= 0
+        && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;
   }
 
   /** Starts the process in its own session, so that closing a terminal does not stop it. */

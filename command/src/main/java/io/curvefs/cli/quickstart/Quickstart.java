@@ -1,5 +1,6 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.cli.support.AdminClient;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountSupervisor;
@@ -20,7 +21,6 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
-import java.io.PrintStream;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -49,29 +49,13 @@ public final class Quickstart {
 
   private final QuickstartPaths paths;
   private final CurvefsHome home;
-  private final CoordinatorCaller coordinator;
-  private final PrintStream out;
 
   /** The ports reserved by this run. */
   private final List<LoopbackPorts.PortReservation> reserved = new ArrayList<>();
 
-  /** Sends requests to a cluster's coordinator. */
-  @FunctionalInterface
-  public interface CoordinatorCaller {
-    /**
-     * Sends a request and blocks until the response or the timeout. Fails with a one-line message
-     * that states the error.
-     */
-    CoordinateReply call(HostPort server, CoordinateRequest.Builder request, Duration timeout)
-        throws IOException;
-  }
-
-  public Quickstart(
-      QuickstartPaths paths, CurvefsHome home, CoordinatorCaller coordinator, PrintStream out) {
+  public Quickstart(QuickstartPaths paths, CurvefsHome home) {
     this.paths = paths;
     this.home = home;
-    this.coordinator = coordinator;
-    this.out = out;
   }
 
   /**
@@ -84,11 +68,11 @@ public final class Quickstart {
     FileChannel lock = paths.lock();
     try {
       start(settings());
-      new QuickstartBenchmark(paths.mount(), out).run();
+      new QuickstartBenchmark(paths.mount()).run();
     } finally {
       lock.close();
     }
-    out.printf(
+    System.out.printf(
         "%nThe file system stays mounted at %s; logs are in %s.%nTo stop it:%n  %s stop%s%n",
         paths.mount(), paths.logs(), home.curvefs(), paths.dataOption());
   }
@@ -149,7 +133,7 @@ public final class Quickstart {
       server.start(home);
     }
     await(server, port);
-    out.printf(
+    System.out.printf(
         "%-12s %s at 127.0.0.1:%d (process %d)%n",
         server.title(),
         running.isEmpty() ? "started" : "already running",
@@ -175,33 +159,37 @@ public final class Quickstart {
   }
 
   private void createFileSystem(QuickstartSettings settings) throws IOException {
-    HostPort server = new HostPort("127.0.0.1", settings.metaPort());
     CoordinateRequest.Builder list =
         CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
-    for (FileSystemStatus status :
-        coordinator.call(server, list, COORDINATOR_TIMEOUT).getFileSystemsList()) {
+    for (FileSystemStatus status : callCoordinator(settings, list).getFileSystemsList()) {
       if (status.getFileSystem().getName().equals(QuickstartSettings.FILE_SYSTEM)) {
         requireUsable(status.getFileSystem(), settings);
-        out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
+        System.out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
         return;
       }
     }
-    coordinator.call(
-        server,
-        CoordinateRequest.newBuilder()
-            .setCreateFs(
-                CreateFsRequest.newBuilder()
-                    .setName(QuickstartSettings.FILE_SYSTEM)
-                    .setUuid(UUID.randomUUID().toString())
-                    .setObjectStore(
-                        ObjectStoreConfig.newBuilder()
-                            .setBucket(QuickstartSettings.BUCKET)
-                            .setEndpoint(settings.endpoint())
-                            .setRegion("us-east-1")
-                            .setAccessKey(KEY)
-                            .setSecretKey(KEY))),
-        COORDINATOR_TIMEOUT);
-    out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
+    ObjectStoreConfig.Builder store =
+        ObjectStoreConfig.newBuilder()
+            .setBucket(QuickstartSettings.BUCKET)
+            .setEndpoint(settings.endpoint())
+            .setRegion("us-east-1")
+            .setAccessKey(KEY)
+            .setSecretKey(KEY);
+    CreateFsRequest.Builder create =
+        CreateFsRequest.newBuilder()
+            .setName(QuickstartSettings.FILE_SYSTEM)
+            .setUuid(UUID.randomUUID().toString())
+            .setObjectStore(store);
+    callCoordinator(settings, CoordinateRequest.newBuilder().setCreateFs(create));
+    System.out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
+  }
+
+  private static CoordinateReply callCoordinator(
+      QuickstartSettings settings, CoordinateRequest.Builder request) throws IOException {
+    try (AdminClient client =
+        new AdminClient(List.of(new HostPort("127.0.0.1", settings.metaPort())))) {
+      return client.callCoordinator(request, COORDINATOR_TIMEOUT);
+    }
   }
 
   private void requireUsable(FileSystem fileSystem, QuickstartSettings settings)
@@ -270,7 +258,7 @@ public final class Quickstart {
             .map(ProcessHandle::pid)
             .orElse(worker);
     BackgroundProcess.mount(paths, settings).writePidFile(pid);
-    out.printf(
+    System.out.printf(
         "%-12s %s at %s (process %d)%n",
         "mount", runs ? "already running" : "started", paths.mount(), pid);
   }

@@ -7,7 +7,6 @@ import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.mount.MountControlClient;
 import java.io.IOException;
-import java.io.PrintStream;
 import java.nio.file.Path;
 
 /** Writes a training dataset to the mount, reads it for several epochs, and prints the results. */
@@ -18,29 +17,27 @@ final class QuickstartBenchmark {
 
   private final MountControlClient mount;
   private final MountResourceSampler probe;
-  private final PrintStream out;
   private final TrainingDataset dataset =
       new TrainingDataset(SEED, TrainingDataset.DatasetShape.QUICKSTART);
   private final TextTable table =
       new TextTable(
           "PHASE", "FILES/S", "MIB/S", "S3 PUT", "S3 GET", "METADATA", "CPU", "OPERATIONS");
 
-  QuickstartBenchmark(Path directory, PrintStream out) throws IOException {
+  QuickstartBenchmark(Path directory) throws IOException {
     mount = MountControlClient.containing(directory);
     probe = new MountResourceSampler(mount);
-    this.out = out;
   }
 
   void run() throws IOException {
     int threads = Math.min(THREADS_MAX, Math.max(2, Runtime.getRuntime().availableProcessors()));
-    out.printf(
+    System.out.printf(
         "%nTraining dataset: %d files, %d MiB, written and read by %d threads; all reads"
             + " are verified.%n",
         dataset.samples().size(), dataset.bytes() >> 20, threads);
     try (TrainingDatasetFiles copy =
         new TrainingDatasetFiles(dataset, mount.root().resolve(DIRECTORY), threads)) {
       if (copy.isComplete()) {
-        out.println("The dataset exists from an earlier run, so it is only read this time.");
+        System.out.println("The dataset exists from an earlier run, so it is only read this time.");
       } else {
         measure("write", copy::write);
       }
@@ -50,12 +47,13 @@ final class QuickstartBenchmark {
       measure("warm, client's caches", () -> copy.read(2));
       measure("warm, page cache", () -> copy.read(3));
     }
-    out.printf("%n%s%n", table);
-    out.println("cold: every cache of the mount was dropped; data comes from the object store");
-    out.println(
+    System.out.printf("%n%s%n", table);
+    System.out.println(
+        "cold: every cache of the mount was dropped; data comes from the object store");
+    System.out.println(
         "warm, client's caches: the page cache was dropped; data comes from the memory"
             + " and disk caches");
-    out.println("warm, page cache: read again immediately; data comes from the kernel");
+    System.out.println("warm, page cache: read again immediately; data comes from the kernel");
   }
 
   @FunctionalInterface
@@ -67,7 +65,7 @@ final class QuickstartBenchmark {
   private void measure(String title, BenchmarkPhase phase) throws IOException {
     MountUsageSample before = probe.read();
     double seconds = phase.run();
-    out.printf("  %s: %.1f s%n", title, seconds);
+    System.out.printf("  %s: %.1f s%n", title, seconds);
     MountUsageSample cost = probe.read().since(before);
     MountRequestCounts requests = cost.requests();
     table.row(

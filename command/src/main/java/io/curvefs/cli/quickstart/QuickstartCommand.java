@@ -1,14 +1,8 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.cli.support.AdminClient;
 import io.curvefs.localcluster.CurvefsHome;
-import io.curvefs.proto.CoordinateReply;
-import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -39,19 +33,7 @@ public final class QuickstartCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    new Quickstart(
-            QuickstartPaths.of(data, mount),
-            CurvefsHome.ofThisProcess(),
-            QuickstartCommand::send,
-            System.out)
-        .run();
+    new Quickstart(QuickstartPaths.of(data, mount), CurvefsHome.ofThisProcess()).run();
     return 0;
-  }
-
-  private static CoordinateReply send(
-      HostPort server, CoordinateRequest.Builder request, Duration timeout) throws IOException {
-    try (AdminClient client = new AdminClient(List.of(server))) {
-      return client.callCoordinator(request, timeout);
-    }
   }
 }

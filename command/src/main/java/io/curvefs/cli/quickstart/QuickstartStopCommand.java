@@ -1,11 +1,9 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.localcluster.CurvefsHome;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -31,13 +29,7 @@ public final class QuickstartStopCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    new QuickstartTeardown(
-            QuickstartPaths.of(data, mount), QuickstartStopCommand::unmount, System.out)
-        .run(purge, CurvefsHome.ofThisProcess());
+    new QuickstartTeardown(QuickstartPaths.of(data, mount)).run(purge, CurvefsHome.ofThisProcess());
     return 0;
-  }
-
-  private static void unmount(Path directory) throws Exception {
-    CommandLine.populateCommand(new UmountCommand(), directory.toString()).call();
   }
 }

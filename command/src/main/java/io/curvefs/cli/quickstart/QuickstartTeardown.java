@@ -1,11 +1,11 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.CurvefsHome;
 import io.curvefs.localcluster.DirectoryTrees;
 import java.io.IOException;
-import java.io.PrintStream;
 import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
@@ -16,20 +16,9 @@ import java.util.Optional;
 /** Stops the processes of a {@link Quickstart}, and optionally deletes its data. */
 public final class QuickstartTeardown {
   private final QuickstartPaths paths;
-  private final Unmounter unmounter;
-  private final PrintStream out;
 
-  /** Unmounts a file system. */
-  @FunctionalInterface
-  public interface Unmounter {
-    /** Returns once all written data is in the object store and the mount process has exited. */
-    void unmount(Path directory) throws Exception;
-  }
-
-  public QuickstartTeardown(QuickstartPaths paths, Unmounter unmounter, PrintStream out) {
+  public QuickstartTeardown(QuickstartPaths paths) {
     this.paths = paths;
-    this.unmounter = unmounter;
-    this.out = out;
   }
 
   /**
@@ -41,7 +30,7 @@ public final class QuickstartTeardown {
   public void run(boolean purge, CurvefsHome home) throws Exception {
     Optional<QuickstartSettings> settings = QuickstartSettings.load(paths.data());
     if (settings.isEmpty()) {
-      out.println("There is no quickstart in " + paths.data() + ": nothing to stop");
+      System.out.println("There is no quickstart in " + paths.data() + ": nothing to stop");
       return;
     }
     FileChannel lock = paths.lock();
@@ -57,7 +46,7 @@ public final class QuickstartTeardown {
       purge();
       return;
     }
-    out.printf(
+    System.out.printf(
         "%s still holds %s of objects, metadata, caches and logs; 'curvefs quickstart'"
             + " reuses them.%nTo delete them:%n  %s stop --purge%s%n",
         paths.data(), ByteSize.text(bytes()), home.curvefs(), paths.dataOption());
@@ -74,7 +63,7 @@ public final class QuickstartTeardown {
       return;
     }
     if (BackgroundProcess.metaserver(paths, settings).running().isEmpty()) {
-      out.println(
+      System.out.println(
           "The metaserver is dead, so the mount cannot be flushed: its unwritten data is lost");
       stop(process);
       if (settings.isMounted(point)) {
@@ -82,9 +71,9 @@ public final class QuickstartTeardown {
       }
       return;
     }
-    unmounter.unmount(point);
+    UmountCommand.unmount(point);
     process.stop(); // in case the mount was only detached
-    out.printf("%-12s unmounted from %s%n", process.title(), point);
+    System.out.printf("%-12s unmounted from %s%n", process.title(), point);
   }
 
   private void stop(BackgroundProcess process) throws IOException {
@@ -95,7 +84,7 @@ public final class QuickstartTeardown {
           case IN_ORDER -> "stopped";
           case KILLED -> "did not stop on request and was killed";
         };
-    out.printf("%-12s %s%s%n", process.title(), how, pid);
+    System.out.printf("%-12s %s%s%n", process.title(), how, pid);
   }
 
   private List<Path> ownedPaths() {
@@ -119,9 +108,10 @@ public final class QuickstartTeardown {
     }
     try {
       Files.deleteIfExists(paths.data());
-      out.println(paths.data() + " is deleted (" + size + ")");
+      System.out.println(paths.data() + " is deleted (" + size + ")");
     } catch (DirectoryNotEmptyException e) {
-      out.println("Deleted " + size + "; " + paths.data() + " contains other files and is kept");
+      System.out.println(
+          "Deleted " + size + "; " + paths.data() + " contains other files and is kept");
     }
   }
 }
