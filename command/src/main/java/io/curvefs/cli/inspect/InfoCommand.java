@@ -83,12 +83,12 @@ public final class InfoCommand extends PathArgumentCommand {
     try (AdminClient client = connect();
         ProgressLine bars = new ProgressLine()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, fileSystem());
+      UncachedMetadataReader reads = new UncachedMetadataReader(asked);
       Matcher object = OBJECT.matcher(target == null || target.startsWith("/") ? "" : target);
       if (object.matches()) {
         printObject(asked, key(asked.routing().getFileSystem(), object), bars);
       } else if (target != null && target.startsWith(URL_SCHEME)) {
-        SourceObjectReport report =
-            SourceObjectReport.of(new UncachedMetadataReader(asked), target, bars::showTask);
+        SourceObjectReport report = SourceObjectReport.of(reads, target, bars::showTask);
         bars.clear();
         if (json) {
           JsonOutput.print(report.toJson());
@@ -96,7 +96,6 @@ public final class InfoCommand extends PathArgumentCommand {
           report.print();
         }
       } else {
-        UncachedMetadataReader reads = new UncachedMetadataReader(asked);
         InodeReport report =
             new InodeReport(reads, resolveWithPaths(reads, mounted, bars::showTask), piecesMax);
         bars.clear();

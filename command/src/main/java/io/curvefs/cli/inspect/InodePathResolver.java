@@ -131,7 +131,7 @@ public final class InodePathResolver {
     for (FoundName at = name;
         at != null && passed.add(at.getParent());
         at = directories.get(at.getParent())) {
-      names.push(FileNameCodec.of(at.getName().toByteArray()));
+      names.push(FileNameCodec.of(at.getName()));
       if (at.getParent() == InodeId.ROOT.value()) {
         return "/" + String.join("/", names);
       }

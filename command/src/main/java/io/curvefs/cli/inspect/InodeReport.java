@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
@@ -17,7 +18,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.space.VolumeLayout;
@@ -153,15 +154,7 @@ final class InodeReport {
   }
 
   private List<String> servers() {
-    List<Integer> ids =
-        routing.getGroupsList().stream()
-            .filter(info -> info.getId() == group)
-            .flatMap(info -> info.getServersList().stream())
-            .toList();
-    return routing.getServersList().stream()
-        .filter(server -> ids.contains(server.getId()))
-        .map(server -> LeaderClient.address(server).toString())
-        .toList();
+    return AdminClient.members(routing, group).stream().map(HostPort::toString).toList();
   }
 
   private String type() {
@@ -169,7 +162,7 @@ final class InodeReport {
   }
 
   private String target() {
-    return FileNameCodec.of(inode.getSymlinkTarget().toByteArray());
+    return FileNameCodec.of(inode.getSymlinkTarget());
   }
 
   private String poolSet() {

@@ -41,10 +41,9 @@ public record ObjectReferences(
         ScanChunks.newBuilder().setGarbage(true).setSlice(object.sliceId()),
         page -> page.getSlicesList().forEach(garbage::add));
     Map<Long, List<FileObjectRange>> files = new TreeMap<>();
-    long total = reads.count();
-    long[] seen = {0};
     reads.scan(
         ScanChunks.newBuilder().setSlice(object.sliceId()),
+        progress,
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
             ReferencedObjectSet referred = ReferencedObjectSet.of(each.getChunk().getExtentsList());
@@ -58,8 +57,6 @@ public record ObjectReferences(
                   .forEach(pieces::add);
             }
           }
-          seen[0] += page.getRowsScanned();
-          progress.show("reading metadata", seen[0], total);
         });
     return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object));
   }

@@ -40,15 +40,10 @@ record SourceObjectReport(String fileSystem, String url, List<ReferencingFile> f
     Map<Long, Map<ImportedObject, Long>> bytesByFile = new HashMap<>();
     for (ImportSource source : sources) {
       String key = url.substring(ImportSources.url(source).length());
-      long total = reads.count();
-      long[] seen = {0};
       reads.scan(
           ScanChunks.newBuilder().setSource(source.getId()),
-          page -> {
-            page.getScannedList().forEach(chunk -> count(chunk, source, key, bytesByFile));
-            seen[0] += page.getRowsScanned();
-            progress.show("reading metadata", seen[0], total);
-          });
+          progress,
+          page -> page.getScannedList().forEach(chunk -> count(chunk, source, key, bytesByFile)));
     }
     List<ReferencingFile> files = new ArrayList<>();
     for (InodeWithPaths file : InodeWithPaths.all(reads, bytesByFile.keySet(), progress)) {

@@ -56,7 +56,7 @@ public final class TreeUsage {
       if (parent.levelsBelow == 0) {
         return parent;
       }
-      TreeUsage own = new TreeUsage(FileNameCodec.of(name.toByteArray()), parent.levelsBelow - 1);
+      TreeUsage own = new TreeUsage(FileNameCodec.of(name), parent.levelsBelow - 1);
       parent.subdirectories.add(own);
       return own;
     }

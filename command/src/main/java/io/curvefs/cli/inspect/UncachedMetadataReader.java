@@ -1,6 +1,7 @@
 package io.curvefs.cli.inspect;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -38,9 +39,7 @@ import java.util.function.Function;
 /** Reads current inodes, directory entries and chunks, without caching. Thread-safe. */
 public final class UncachedMetadataReader {
   /** The error text for a request that the metaservers do not support. */
-  public static final String UPGRADE =
-      "some metaservers run an older version: upgrade all of them, one at a time, and"
-          + " try again";
+  public static final String UPGRADE = AbstractQuotaCommand.UPGRADE;
 
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;
@@ -170,6 +169,21 @@ public final class UncachedMetadataReader {
         groups(),
         after -> ReadRequest.newBuilder().setScanChunks(scan.clone().setAfter(after)),
         visitor);
+  }
+
+  /** Like {@link #scan(ScanChunks.Builder, ResultVisitor)}, and reports the rows read. */
+  public void scan(
+      ScanChunks.Builder scan, TaskProgressListener progress, ResultVisitor<ReadReply> visitor)
+      throws IOException {
+    long total = count();
+    long[] seen = {0};
+    scan(
+        scan,
+        page -> {
+          visitor.visit(page);
+          seen[0] += page.getRowsScanned();
+          progress.show("reading metadata", seen[0], total);
+        });
   }
 
   /**

@@ -18,7 +18,6 @@ import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
@@ -72,17 +71,18 @@ public final class AdminClient implements AutoCloseable {
   }
 
   private List<HostPort> members(RaftGroupId group) {
-    if (group.equals(COORDINATOR)) {
-      return servers;
-    }
-    Routing known = routing;
+    return group.equals(COORDINATOR) ? servers : members(routing, group.value());
+  }
+
+  /** Returns the addresses of the servers that have a replica of a group. */
+  public static List<HostPort> members(Routing known, int group) {
     List<Integer> ids =
         known.getGroupsList().stream()
-            .filter(info -> info.getId() == group.value())
+            .filter(info -> info.getId() == group)
             .flatMap(info -> info.getServersList().stream())
             .toList();
     return known.getServersList().stream()
-        .filter((ServerInfo server) -> ids.contains(server.getId()))
+        .filter(server -> ids.contains(server.getId()))
         .map(LeaderClient::address)
         .toList();
   }
