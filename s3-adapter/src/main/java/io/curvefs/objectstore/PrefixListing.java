@@ -33,4 +33,10 @@ public interface PrefixListing {
 
   /** Returns a page of at most {@code limit} objects. */
   Page list(Position from, int limit) throws ObjectStoreException;
+
+  /** Whether one request shows that there are no objects. */
+  default boolean isEmpty() throws ObjectStoreException {
+    Page first = list(Position.after(""), 1);
+    return first.objects().isEmpty() && first.next() == null;
+  }
 }

@@ -6,7 +6,6 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
@@ -130,13 +129,8 @@ public final class ExportCommand implements Callable<Integer> {
     boolean hasOwnRegion =
         !own.getRegion().isEmpty() && ImportSources.isSameEndpoint(service, own.getEndpoint());
     String area = Objects.requireNonNullElse(region, hasOwnRegion ? own.getRegion() : "us-east-1");
-    keys.requirePair();
-    S3Credentials credentials =
-        keys.access().isEmpty()
-            ? S3Credentials.defaultChain()
-            : S3Credentials.of(keys.access(), keys.secret());
     boolean virtualHost = Boolean.TRUE.equals(addressing.virtualHost());
-    return new S3Location(target.bucket(), service, area, credentials, virtualHost);
+    return new S3Location(target.bucket(), service, area, keys.credentials(), virtualHost);
   }
 
   private Path resolveSource() throws IOException {

@@ -1,6 +1,6 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.cli.tree.TreeJobRunner;
 
 /**
  * The choices of one export.
@@ -15,9 +15,6 @@ record ExportOptions(
     boolean delete, boolean dryRun, boolean overwrite, boolean followLinks, int threads) {
 
   ExportOptions {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
-      throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
-    }
+    TreeJobRunner.requireThreads(threads);
   }
 }

@@ -2,7 +2,6 @@ package io.curvefs.cli.export;
 
 import io.curvefs.cli.export.ExportFileStatus.EntryType;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.objectstore.PrefixListing;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
@@ -69,8 +68,7 @@ final class TreeExporter implements AutoCloseable {
               + " another prefix");
     }
     try (S3PrefixListing listing = S3PrefixListing.open(location, prefix, false, 1)) {
-      PrefixListing.Page first = listing.list(PrefixListing.Position.after(""), 1);
-      boolean hasObjects = !first.objects().isEmpty() || first.next() != null;
+      boolean hasObjects = !listing.isEmpty();
       ExportFileUploader uploader =
           new ExportFileUploader(
               bucket, options, hasObjects && !options.overwrite(), buffers, workers, report);

@@ -1,5 +1,6 @@
 package io.curvefs.cli.fs;
 
+import io.curvefs.objectstore.S3Credentials;
 import picocli.CommandLine.Option;
 
 /** Command-line options for a bucket's credentials. */
@@ -27,6 +28,12 @@ public final class BucketCredentialOptions {
 
   public String secret() {
     return secret;
+  }
+
+  /** Returns the given keys, or the AWS credential chain if there are none. */
+  public S3Credentials credentials() {
+    requirePair();
+    return access.isEmpty() ? S3Credentials.defaultChain() : S3Credentials.of(access, secret);
   }
 
   public void requirePair() {

@@ -6,7 +6,6 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
@@ -117,14 +116,10 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
 
   private void createInBucket(AdminClient client, CreateFsRequest.Builder request, String named)
       throws IOException {
-    keys.requirePair();
-    S3Credentials credentials =
-        keys.access().isEmpty()
-            ? S3Credentials.defaultChain()
-            : S3Credentials.of(keys.access(), keys.secret());
     Boolean virtualHost = addressing.virtualHost();
     S3Location checked =
-        new S3Location(named, endpoint, region, credentials, Boolean.TRUE.equals(virtualHost));
+        new S3Location(
+            named, endpoint, region, keys.credentials(), Boolean.TRUE.equals(virtualHost));
     ObjectStoreConfig.Builder store =
         ObjectStoreConfig.newBuilder()
             .setBucket(checked.bucket())

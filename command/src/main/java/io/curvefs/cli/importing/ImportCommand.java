@@ -13,7 +13,6 @@ import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.ImportFilter;
-import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ParallelLister;
@@ -137,10 +136,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
 
   @Override
   public Integer call() throws IOException {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
-      throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
-    }
+    TreeJobRunner.requireThreads(threads);
     S3Prefix from = S3Prefix.parse(url);
     ImportFilter filter = new ImportFilter(include, exclude);
     TreeDestination target = TreeDestination.resolve(destination);
@@ -174,8 +170,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
 
   /** A mistyped prefix must not look like a successful import. */
   private static void requireObjects(PrefixListing listing, S3Prefix from) throws IOException {
-    PrefixListing.Page first = listing.list(PrefixListing.Position.after(""), 1);
-    if (first.objects().isEmpty() && first.next() == null) {
+    if (listing.isEmpty()) {
       throw new IOException(
           "there are no objects under %s: check the prefix. To import a single object, give its directory and --include /NAME"
               .formatted(from));

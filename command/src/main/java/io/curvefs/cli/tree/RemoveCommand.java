@@ -12,7 +12,6 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.RemoveJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
@@ -80,10 +79,7 @@ public final class RemoveCommand implements Callable<Integer> {
 
   @Override
   public Integer call() {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
-      throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
-    }
+    TreeJobRunner.requireThreads(threads);
     for (String path : paths) {
       try {
         remove(path);

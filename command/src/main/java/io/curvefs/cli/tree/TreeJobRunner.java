@@ -4,6 +4,7 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
@@ -32,6 +33,13 @@ public final class TreeJobRunner {
 
     /** Called after SIGINT or SIGTERM, when the job has stopped and before the process exits. */
     default void interrupted(TreeStatus last) {}
+  }
+
+  public static void requireThreads(int threads) {
+    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
+    }
   }
 
   /**
