@@ -1,13 +1,13 @@
 package io.curvefs.csi;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.localcluster.ProcessExitWaiter;
 import io.grpc.Status;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /** Runs external programs on the node, with a timeout. */
@@ -37,7 +37,7 @@ final class NodeCommandRunner {
     try {
       Process process = command.redirectErrorStream(true).redirectOutput(output.toFile()).start();
       process.getOutputStream().close();
-      if (!process.waitFor(timeout.toMillis(), TimeUnit.MILLISECONDS)) {
+      if (!ProcessExitWaiter.awaitStatus(process, timeout)) {
         process.destroy();
         throw new CsiException(
             Status.Code.DEADLINE_EXCEEDED,
@@ -52,9 +52,6 @@ final class NodeCommandRunner {
             printed.isEmpty() ? program + " exited with status " + process.exitValue() : printed);
       }
       return printed;
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new IOException("interrupted", e);
     } finally {
       Files.delete(output);
     }

@@ -26,16 +26,12 @@ public final class AccessLogTail implements AutoCloseable {
   private FileChannel channel;
   private Object key;
 
-  private AccessLogTail(Path file) throws IOException {
+  /** Opens the log and positions at its end. */
+  public AccessLogTail(Path file) throws IOException {
     this.file = file;
     this.channel = FileChannel.open(file, StandardOpenOption.READ);
     this.key = key();
     channel.position(channel.size());
-  }
-
-  /** Opens the log and positions at its end. */
-  public static AccessLogTail open(Path file) throws IOException {
-    return new AccessLogTail(file);
   }
 
   private Object key() throws IOException {

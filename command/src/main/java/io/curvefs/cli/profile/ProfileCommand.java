@@ -112,7 +112,7 @@ public final class ProfileCommand implements Callable<Integer> {
     Path log = mount.accessLog().orElseThrow(() -> new IOException(none.formatted(mount.root())));
     int seconds = interval == null ? LIVE_SECONDS : interval;
     int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
-    try (AccessLogTail tail = AccessLogTail.open(log)) {
+    try (AccessLogTail tail = new AccessLogTail(log)) {
       InterruptibleRunner.run(() -> follow(mount, tail, seconds, tables));
     } catch (FileSystemException e) {
       throw new IOException(

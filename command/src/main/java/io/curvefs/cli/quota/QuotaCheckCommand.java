@@ -1,8 +1,8 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.cli.quota.QuotaCounterVerifier.MischargedDirectory;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaCheckResult;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaComparison;
+import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;

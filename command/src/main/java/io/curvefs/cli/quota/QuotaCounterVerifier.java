@@ -1,6 +1,7 @@
 package io.curvefs.cli.quota;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -38,12 +39,6 @@ public final class QuotaCounterVerifier {
   /** A quota's counters and the usage that the walk found. The root's path is empty. */
   public record QuotaComparison(
       ByteString path, QuotaUse counted, long bytes, long inodes, ComparisonOutcome outcome) {}
-
-  /**
-   * A directory, and the number of its inodes that are charged to other quotas than those of their
-   * ancestors.
-   */
-  public record MischargedDirectory(InodeId directory, ByteString path, long inodes) {}
 
   /** The result of a check, with the number of entries examined. */
   public record QuotaCheckResult(
@@ -109,12 +104,7 @@ public final class QuotaCounterVerifier {
                   new QuotaComparison(
                       found.path(), counted, found.bytes(), found.inodes(), outcome));
             });
-    List<MischargedDirectory> directories = new ArrayList<>();
-    census
-        .mischarged()
-        .forEach(
-            (directory, strays) ->
-                directories.add(new MischargedDirectory(directory, strays.path(), strays.count())));
-    return new QuotaCheckResult(census.names(), quotas, directories);
+
+    return new QuotaCheckResult(census.names(), quotas, census.mischarged());
   }
 }

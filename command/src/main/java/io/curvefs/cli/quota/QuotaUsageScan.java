@@ -30,7 +30,7 @@ final class QuotaUsageScan {
   private final LongConsumer progress;
   private final Map<InodeId, HardLinkedFile> linked = new HashMap<>();
   private final Map<InodeId, SubtreeUsage> sums = new LinkedHashMap<>();
-  private final Map<InodeId, MischargedCount> mischarged = new LinkedHashMap<>();
+  private final Map<InodeId, MischargedDirectory> mischarged = new LinkedHashMap<>();
 
   /** The subdirectories found so far in the directory that is being listed, last first. */
   private final Deque<DirectoryQuotas> found = new ArrayDeque<>();
@@ -40,8 +40,11 @@ final class QuotaUsageScan {
   /** The usage below a directory that has a quota. */
   record SubtreeUsage(ByteString path, long bytes, long inodes) {}
 
-  /** The number of inodes in a directory that are charged to the wrong quotas. */
-  record MischargedCount(ByteString path, long count) {}
+  /**
+   * A directory, and the number of its inodes that are charged to other quotas than those of their
+   * ancestors.
+   */
+  record MischargedDirectory(InodeId directory, ByteString path, long inodes) {}
 
   /** A directory, and the quotas that its entries should be charged to. */
   private record DirectoryQuotas(InodeId directory, ByteString path, List<Long> trees) {}
@@ -144,8 +147,8 @@ final class QuotaUsageScan {
     if (!inode.extras().getTreesList().equals(rightTrees)) {
       mischarged.merge(
           place.directory,
-          new MischargedCount(place.path, 1),
-          (some, one) -> new MischargedCount(some.path, some.count + 1));
+          new MischargedDirectory(place.directory, place.path, 1),
+          (some, one) -> new MischargedDirectory(some.directory, some.path, some.inodes + 1));
     }
   }
 
@@ -161,8 +164,8 @@ final class QuotaUsageScan {
     return sums;
   }
 
-  Map<InodeId, MischargedCount> mischarged() {
-    return mischarged;
+  List<MischargedDirectory> mischarged() {
+    return List.copyOf(mischarged.values());
   }
 
   long names() {

@@ -166,9 +166,13 @@ public final class VolumeProvisioner {
     return known.stream().anyMatch(fileSystem -> fileSystem.getUuid().equals(uuid));
   }
 
+  private static FileSystem fetch(AdminClient client, String name) throws IOException {
+    return client.route(name, TIMEOUT).getFileSystem();
+  }
+
   private static @Nullable FileSystem find(AdminClient client, String name) throws IOException {
     try {
-      return client.route(name, TIMEOUT).getFileSystem();
+      return fetch(client, name);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM) {
         return null;
@@ -248,9 +252,7 @@ public final class VolumeProvisioner {
       AdminClient client, String name, List<String> uris, @Nullable String poolSet, boolean force)
       throws IOException {
     FileSystem fileSystem =
-        require(
-            client.route(name, TIMEOUT).getFileSystem(),
-            "volumes cannot be added, and a bucket has no size limit");
+        require(fetch(client, name), "volumes cannot be added, and a bucket has no size limit");
     List<Volume> before = fileSystem.getVolumeStorage().getVolumesList();
     List<String> wanted = new ArrayList<>(uris);
     wanted.removeAll(before.stream().map(Volume::getUri).toList());
@@ -267,7 +269,7 @@ public final class VolumeProvisioner {
                     .noneMatch(volume -> volume.getUuid().equals(header.volume().toString()));
     try (VolumeDeviceFormatter devices = VolumeDeviceFormatter.open(wanted)) {
       devices.awaitOthers();
-      FileSystem now = client.route(name, TIMEOUT).getFileSystem();
+      FileSystem now = fetch(client, name);
       if (!now.getVolumeStorage().getVolumesList().equals(before)) {
         throw new IOException(
             "the volumes of '" + name + "' were changed concurrently: run the command again");
@@ -319,8 +321,7 @@ public final class VolumeProvisioner {
       throws IOException {
     FileSystem fileSystem =
         require(
-            client.route(name, TIMEOUT).getFileSystem(),
-            "there is nothing to expand, because a bucket has no size limit");
+            fetch(client, name), "there is nothing to expand, because a bucket has no size limit");
     boolean all = true;
     for (Volume volume : chosen(fileSystem, which)) {
       try (BlockDevice device = BlockDeviceFactory.open(volume.getUri(), DeviceOptions.DEFAULT)) {
@@ -351,8 +352,7 @@ public final class VolumeProvisioner {
    * @throws IOException if the volume is not at the new URI
    */
   static String move(AdminClient client, String name, String which, String uri) throws IOException {
-    FileSystem fileSystem =
-        require(client.route(name, TIMEOUT).getFileSystem(), VolumeCommand.BUCKET_HINT);
+    FileSystem fileSystem = require(fetch(client, name), VolumeCommand.BUCKET_HINT);
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       VolumeHeaderOperations.check(device, identity(fileSystem, volume));

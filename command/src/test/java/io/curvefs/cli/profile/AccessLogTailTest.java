@@ -19,7 +19,7 @@ class AccessLogTailTest {
     Path file = dir.resolve("log");
     Files.writeString(file, "old\n");
     List<String> seen = new ArrayList<>();
-    try (AccessLogTail tail = AccessLogTail.open(file)) {
+    try (AccessLogTail tail = new AccessLogTail(file)) {
       tail.read(seen::add);
       Files.writeString(file, "one\ntw", StandardOpenOption.APPEND);
       tail.read(seen::add);
