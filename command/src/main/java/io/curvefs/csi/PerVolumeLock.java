@@ -18,7 +18,6 @@ final class PerVolumeLock {
   @GuardedBy("this")
   private final Set<Object> locked = new HashSet<>();
 
-  /** Work that runs while the lock is held. */
   @FunctionalInterface
   interface LockedCall<T> {
     T run() throws IOException;

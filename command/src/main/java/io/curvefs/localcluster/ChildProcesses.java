@@ -36,11 +36,7 @@ public final class ChildProcesses implements AutoCloseable {
   private final Deque<Process> running = new ArrayDeque<>();
   private boolean closed;
 
-  /**
-   * Creates an empty set of processes.
-   *
-   * @param logs the directory for their output
-   */
+  /** Creates an empty set of processes whose output goes to the given directory. */
   public ChildProcesses(Path logs) {
     this.logs = logs;
   }
@@ -120,11 +116,7 @@ public final class ChildProcesses implements AutoCloseable {
     }
   }
 
-  /**
-   * The result of a command.
-   *
-   * @param text its standard output
-   */
+  /** A command's exit status and standard output. */
   public record CommandResult(int status, String text) {}
 
   /**

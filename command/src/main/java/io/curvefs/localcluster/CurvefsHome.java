@@ -36,7 +36,6 @@ public record CurvefsHome(Path directory) {
     return new CurvefsHome(Path.of(home));
   }
 
-  /** Returns the path of the curvefs command. */
   public String curvefs() {
     return directory.resolve("bin/curvefs").toString();
   }

@@ -13,11 +13,7 @@ public final class LoopbackPorts {
 
   private LoopbackPorts() {}
 
-  /**
-   * Returns the first of {@code count} consecutive free ports.
-   *
-   * @param preferred where the search starts
-   */
+  /** Returns the first of {@code count} consecutive free ports, at or above the preferred one. */
   public static int findFree(int preferred, int count) throws IOException {
     for (int port = preferred; port < preferred + TRIES * count; port += count) {
       if (areFree(port, count)) {

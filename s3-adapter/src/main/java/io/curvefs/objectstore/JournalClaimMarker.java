@@ -23,11 +23,7 @@ public record JournalClaimMarker(String fsUuid, String journal, int session, int
   private static final int ID_BYTES = 8;
   private static final int BYTES_MAX = 8192;
 
-  /**
-   * Creates the claim for a session.
-   *
-   * @param location the journal's host and directory
-   */
+  /** Creates the claim for a session. The location is the journal's host and directory. */
   static JournalClaimMarker of(String fsUuid, byte[] location, int session) {
     byte[] hash = Checksums.sha256(location);
     return new JournalClaimMarker(

@@ -37,7 +37,6 @@ public final class ObjectKeys {
     return block(new DataObjectKey(fsUuid, sliceId, blockIndex, blockLength));
   }
 
-  /** Key of one block. */
   public static String block(DataObjectKey block) {
     HexFormat hex = HexFormat.of();
     byte prefix = (byte) ((block.sliceId() * SCATTER) >>> 56);

@@ -69,7 +69,6 @@ public final class ObjectStoreMetrics {
     return Objects.requireNonNull(attempts.get(verb));
   }
 
-  /** Attempts that have ended. */
   public long attemptsEnded(Verb verb) {
     return of(verb).ended.sum();
   }
@@ -101,11 +100,7 @@ public final class ObjectStoreMetrics {
     errors.increment();
   }
 
-  /**
-   * Records that the store has stopped responding.
-   *
-   * @param sinceNanos the start of the outage, from {@link System#nanoTime}
-   */
+  /** Records that the store has not responded since a {@link System#nanoTime} value. */
   public synchronized void outageBegan(long sinceNanos) {
     if (storesInOutage++ == 0) {
       outageStartNanos = sinceNanos;
@@ -120,7 +115,6 @@ public final class ObjectStoreMetrics {
     }
   }
 
-  /** Returns the number of outages so far. */
   public long outages() {
     return outages.sum();
   }

@@ -11,7 +11,6 @@ public sealed interface S3Credentials {
     return new DefaultChain();
   }
 
-  /** A pair of keys. */
   static StaticKeys of(String accessKey, String secretKey) {
     return new StaticKeys(accessKey, secretKey);
   }
@@ -21,10 +20,8 @@ public sealed interface S3Credentials {
     return new Anonymous();
   }
 
-  /** No credentials. */
   record Anonymous() implements S3Credentials {}
 
-  /** The default chain of the AWS tools. */
   record DefaultChain() implements S3Credentials {}
 
   /** A pair of keys. {@link #toString} hides the secret. */

@@ -70,7 +70,6 @@ public record S3Location(
     this(bucket, endpoint, region, credentials, false);
   }
 
-  /** Returns a copy with the given addressing style. */
   public S3Location withVirtualHost(boolean inHost) {
     return new S3Location(bucket, endpoint, region, credentials, inHost, options);
   }

@@ -27,11 +27,7 @@ final class ExportWorkers implements AutoCloseable {
     void run() throws IOException;
   }
 
-  /**
-   * Creates the workers.
-   *
-   * @param onFailure runs once, to make the running tasks end soon
-   */
+  /** {@code onFailure} runs once, to make the running tasks end soon. */
   ExportWorkers(int count, Runnable onFailure) {
     this.count = count;
     this.onFailure = onFailure;

@@ -91,11 +91,7 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     return count(TreeJobContext.SKIPPED) > 0;
   }
 
-  /**
-   * Prints the result.
-   *
-   * @param hasReachedEnd whether the whole listing was processed
-   */
+  /** Prints the result. {@code hasReachedEnd} means that the whole listing was processed. */
   void printResult(boolean hasReachedEnd) {
     progress.clear();
     double seconds = Math.round((System.nanoTime() - begun) / 1e6) / 1e3;

@@ -40,11 +40,7 @@ final class ImportSender {
   private final AtomicReference<@Nullable Throwable> failure = new AtomicReference<>();
   private volatile boolean isListed;
 
-  /**
-   * Creates the sender.
-   *
-   * @param filter accepts the keys to import, without the prefix
-   */
+  /** The filter accepts the keys to import, without the prefix. */
   ImportSender(String prefix, Predicate<String> filter, boolean acceptsArchived) {
     this.prefix = prefix;
     this.filter = filter;

@@ -71,7 +71,6 @@ public final class BucketBatchLister {
     return !prefixes.isEmpty() || !inFlight.isEmpty();
   }
 
-  /** Returns the last key listed so far. */
   public String lastKey() {
     return lastKey;
   }

@@ -61,11 +61,7 @@ final class InodeReport {
    */
   private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
 
-  /**
-   * Collects the report.
-   *
-   * @param piecesMax the maximum number of extents to list
-   */
+  /** Collects the report, which lists at most {@code piecesMax} extents. */
   InodeReport(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
       throws IOException {
     this.named = named;

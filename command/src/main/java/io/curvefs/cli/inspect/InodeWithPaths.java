@@ -31,7 +31,6 @@ public record InodeWithPaths(Inode inode, List<String> paths) {
     return inode.getId();
   }
 
-  /** Returns the inode as JSON. */
   public JsonObject toJson() {
     return new JsonObject()
         .with("inode", id())

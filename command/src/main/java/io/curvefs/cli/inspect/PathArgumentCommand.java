@@ -105,7 +105,6 @@ public abstract class PathArgumentCommand extends MetaServerRequestCommand {
     return fileSystem();
   }
 
-  /** The name of the file system. */
   public String fileSystem() {
     return mounted == null ? first : MountSourceAddress.parse(mounted.mount.source()).fileSystem();
   }

@@ -23,11 +23,7 @@ public final class SessionlessFileSystemReader implements FileSystemMetadataClie
   private final String name;
   private volatile Routing routing;
 
-  /**
-   * Looks up the file system.
-   *
-   * @param client the client to use; the caller retains ownership
-   */
+  /** Looks up the file system. The caller retains ownership of the client. */
   public SessionlessFileSystemReader(AdminClient client, String name) throws IOException {
     if (name.isEmpty()) {
       throw new IllegalArgumentException("NAME is empty: 'curvefs fs list' shows the file systems");

@@ -53,7 +53,6 @@ public final class UncachedMetadataReader {
     this.reader = reader;
   }
 
-  /** Receives results one at a time. */
   @FunctionalInterface
   public interface ResultVisitor<T> {
     void visit(T each) throws IOException;
@@ -274,7 +273,6 @@ public final class UncachedMetadataReader {
     }
   }
 
-  /** Receives a chunk of a file. */
   @FunctionalInterface
   public interface ChunkVisitor {
     void visit(InodeId file, IndexedChunk chunk) throws IOException;

@@ -18,11 +18,7 @@ public final class ManPageGenerator {
   private final String version;
   private final String date;
 
-  /**
-   * Creates a generator.
-   *
-   * @param share the directory that is installed as {@code /usr/share}
-   */
+  /** Creates a generator for the directory that is installed as {@code /usr/share}. */
   ManPageGenerator(Path share, String version, String date) {
     this.share = share;
     this.version = version;

@@ -20,7 +20,6 @@ public final class AccessLogAggregator {
   private long records;
   private long malformed;
 
-  /** The field that requests are grouped by. */
   public enum GroupingField {
     OP,
     UID,
@@ -85,11 +84,7 @@ public final class AccessLogAggregator {
     return malformed;
   }
 
-  /**
-   * Returns the keys by descending total time.
-   *
-   * @param top the maximum number to return
-   */
+  /** Returns at most {@code top} keys, by descending total time. */
   public List<ProfileRow> lines(int top) {
     double total =
         Math.max(1, durations.values().stream().mapToLong(LatencyHistogram::total).sum());

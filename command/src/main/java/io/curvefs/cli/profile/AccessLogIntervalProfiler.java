@@ -24,11 +24,7 @@ public final class AccessLogIntervalProfiler {
    */
   public record IntervalProfile(@Nullable Instant begin, AccessLogAggregator profile) {}
 
-  /**
-   * Creates an empty series.
-   *
-   * @param length the interval length; null treats the whole log as one interval
-   */
+  /** Without an interval length, the whole log is one interval. */
   public AccessLogIntervalProfiler(GroupingField by, @Nullable Duration length) {
     this.by = by;
     this.length = length;

@@ -19,11 +19,7 @@ final class LatencyHistogram {
   private long count;
   private long total;
 
-  /**
-   * Records a latency.
-   *
-   * @param micros must not be negative
-   */
+  /** Records a latency, which must not be negative. */
   void add(long micros) {
     int bucket = bucket(micros);
     cover(bucket);
@@ -66,11 +62,7 @@ final class LatencyHistogram {
     return total;
   }
 
-  /**
-   * Returns a percentile in microseconds, by the nearest-rank method.
-   *
-   * @param percent 1 to 100
-   */
+  /** Returns a percentile (1 to 100) in microseconds, by the nearest-rank method. */
   long percentile(int percent) {
     long left = (count * percent + 99) / 100;
     for (int i = 0; i < counts.length; i++) {

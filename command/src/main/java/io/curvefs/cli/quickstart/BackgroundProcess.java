@@ -116,7 +116,6 @@ final class BackgroundProcess {
     Files.deleteIfExists(paths.pid(name));
   }
 
-  /** Returns the last line of its log. */
   String lastLogLine() {
     try {
       List<String> lines = Files.readAllLines(log(), StandardCharsets.ISO_8859_1);
@@ -126,7 +125,6 @@ final class BackgroundProcess {
     }
   }
 
-  /** How a process was stopped. */
   enum StopOutcome {
     NOT_RUNNING,
     IN_ORDER,

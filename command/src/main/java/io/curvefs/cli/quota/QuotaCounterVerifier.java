@@ -49,11 +49,7 @@ public final class QuotaCounterVerifier {
     }
   }
 
-  /**
-   * Creates a check.
-   *
-   * @param progress receives the number of entries that a walk has seen
-   */
+  /** {@code progress} receives the number of entries that a walk has seen. */
   public QuotaCounterVerifier(MetaClient meta, UsageSource sums, LongConsumer progress) {
     this.meta = meta;
     this.sums = sums;

@@ -52,11 +52,7 @@ final class QuotaUsageScan {
   /** A hard-linked file, the directory where it should be charged, and the number of links seen. */
   private record HardLinkedFile(Attributes file, DirectoryQuotas place, int names) {}
 
-  /**
-   * Creates a walk.
-   *
-   * @param progress receives the number of entries seen
-   */
+  /** {@code progress} receives the number of entries seen. */
   QuotaUsageScan(NamespaceClient namespace, LongConsumer progress) {
     this.namespace = namespace;
     this.progress = progress;

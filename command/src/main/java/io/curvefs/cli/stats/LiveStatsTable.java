@@ -109,11 +109,7 @@ public final class LiveStatsTable {
 
   private final List<ColumnGroup> groups;
 
-  /**
-   * Creates a table.
-   *
-   * @param writeback whether the mount has a write-back journal
-   */
+  /** Creates the table for a mount with or without a write-back journal. */
   public LiveStatsTable(boolean writeback) {
     List<ColumnGroup> all = new ArrayList<>(COMMON);
     if (writeback) {

@@ -35,8 +35,8 @@ public final class RaftStatsClient implements AutoCloseable {
     this(servers, ClientCredentials.ofThisUser());
   }
 
-  public RaftStatsClient(List<HostPort> servers, ClientCredentials passport) {
-    this.rpc = new RpcClient(1, passport);
+  public RaftStatsClient(List<HostPort> servers, ClientCredentials credentials) {
+    this.rpc = new RpcClient(1, credentials);
     this.servers = servers;
   }
 

@@ -20,11 +20,7 @@ import picocli.CommandLine.Model.CommandSpec;
 public final class SubcommandRunner {
   private final Class<?> program;
 
-  /**
-   * Creates a runner.
-   *
-   * @param program the class whose annotation lists the subcommands
-   */
+  /** Creates a runner for the class whose annotation lists the subcommands. */
   public SubcommandRunner(Class<?> program) {
     this.program = program;
   }

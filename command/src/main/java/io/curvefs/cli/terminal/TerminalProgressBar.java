@@ -25,12 +25,7 @@ public final class TerminalProgressBar implements AutoCloseable {
     this.bar = bar;
   }
 
-  /**
-   * Creates a bar that counts bytes.
-   *
-   * @param task a one-word name for the task
-   * @param bytes the total
-   */
+  /** Creates a bar that counts up to a total of bytes. The task has a one-word name. */
   public static TerminalProgressBar ofBytes(String task, long bytes) {
     boolean many = bytes >= MIB_MIN * MIB;
     return onStandardError(
@@ -86,7 +81,6 @@ public final class TerminalProgressBar implements AutoCloseable {
     }
   }
 
-  /** Counts one finished step. */
   public void advance() {
     if (bar != null) {
       bar.step();

@@ -18,11 +18,7 @@ public final class TextTable {
     rows.add(List.copyOf(headings));
   }
 
-  /**
-   * Adds a row.
-   *
-   * @param cells one per heading, shown in string form; empty for no value
-   */
+  /** Adds a row with one cell per heading, shown in string form; empty for no value. */
   public TextTable row(List<?> cells) {
     if (cells.size() != rows.get(0).size()) {
       throw new IllegalArgumentException(

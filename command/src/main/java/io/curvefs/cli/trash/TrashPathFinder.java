@@ -36,7 +36,6 @@ public final class TrashPathFinder {
     void visit(List<TrashEntry> same) throws IOException;
   }
 
-  /** Receives one trash entry. */
   @FunctionalInterface
   public interface TrashEntryVisitor {
     void visit(TrashEntry removed) throws IOException;

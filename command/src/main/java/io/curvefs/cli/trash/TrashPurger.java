@@ -16,11 +16,7 @@ public final class TrashPurger {
   private final Map<RaftGroupId, List<Inode>> waiting = new HashMap<>();
   private TrashTotals purged = TrashTotals.NONE;
 
-  /**
-   * Creates a purger.
-   *
-   * @param until entries deleted after this time are kept; in milliseconds since the epoch
-   */
+  /** Keeps the entries deleted after {@code until}, in milliseconds since the epoch. */
   public TrashPurger(TrashClient trash, long until) {
     this.trash = trash;
     this.until = until;

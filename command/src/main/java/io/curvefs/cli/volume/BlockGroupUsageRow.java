@@ -21,11 +21,7 @@ record BlockGroupUsageRow(
     int quarantined,
     int largestFree,
     BlockGroupUsageBar map) {
-  /**
-   * Converts one Raft group's usage report.
-   *
-   * @param reportingGroup the Raft group that reported it
-   */
+  /** Converts one Raft group's usage report. */
   static BlockGroupUsageRow of(int reportingGroup, BlockGroupUsage usage) {
     return new BlockGroupUsageRow(
         usage.getAddress(),

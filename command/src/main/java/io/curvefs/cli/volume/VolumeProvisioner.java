@@ -185,7 +185,6 @@ public final class VolumeProvisioner {
     return client.fileSystems("", TIMEOUT).stream().map(FileSystemStatus::getFileSystem).toList();
   }
 
-  /** Formats the devices and registers them with the coordinator. */
   @FunctionalInterface
   private interface FormatAndRegisterStep {
     void run() throws IOException;
@@ -229,11 +228,7 @@ public final class VolumeProvisioner {
     }
   }
 
-  /**
-   * Returns the file system if it is on volumes.
-   *
-   * @throws IOException if it is not
-   */
+  /** Returns the file system, or fails if it is not on volumes. */
   public static FileSystem require(FileSystem fileSystem, String why) throws IOException {
     if (!fileSystem.hasVolumeStorage()) {
       throw new IOException(

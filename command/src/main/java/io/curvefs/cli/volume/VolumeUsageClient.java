@@ -38,11 +38,7 @@ public final class VolumeUsageClient {
   private final AdminClient client;
   private final Routing routing;
 
-  /**
-   * Creates a client.
-   *
-   * @param routing identifies the file system
-   */
+  /** Creates a client for the file system of the routing. */
   public VolumeUsageClient(AdminClient client, Routing routing) {
     this.client = client;
     this.routing = routing;

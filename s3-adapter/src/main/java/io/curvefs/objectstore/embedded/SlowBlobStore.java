@@ -34,11 +34,7 @@ final class SlowBlobStore extends ForwardingBlobStore {
   @GuardedBy("this")
   private long freeAt = System.nanoTime();
 
-  /**
-   * Wraps a store.
-   *
-   * @param bytesPerSecond 0 for no limit
-   */
+  /** A bandwidth of 0 means no limit. */
   SlowBlobStore(BlobStore store, Duration latency, long bytesPerSecond) {
     super(store);
     this.latency = latency;

@@ -202,7 +202,6 @@ final class BlockingTcpConnection {
     }
   }
 
-  /** Returns the stream of incoming data. */
   InputStream input() {
     return in;
   }

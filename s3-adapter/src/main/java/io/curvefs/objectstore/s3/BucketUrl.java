@@ -58,16 +58,11 @@ record BucketUrl(boolean secure, String host, int port, String path) {
     return path + encoded(key, true);
   }
 
-  /** The path of the bucket. */
   String pathOfBucket() {
     return path.length() == 1 ? path : path.substring(0, path.length() - 1);
   }
 
-  /**
-   * URL-encodes text for a path or a query.
-   *
-   * @param keepSlashes whether to leave slashes unencoded
-   */
+  /** URL-encodes text for a path or a query. */
   static String encoded(String text, boolean keepSlashes) {
     // Signatures require RFC 3986 encoding, which differs from form encoding in three characters.
     String form = URLEncoder.encode(text, StandardCharsets.UTF_8);

@@ -41,11 +41,7 @@ final class CaBundle {
   @GuardedBy("this")
   private @Nullable Trust loaded;
 
-  /**
-   * Creates the bundle without reading it.
-   *
-   * @param defaultFile used if it exists and the environment names no file
-   */
+  /** Reads nothing yet. The default file is used if it exists and the environment names none. */
   CaBundle(Map<String, String> environment, Path defaultFile) {
     this.named = environment.getOrDefault(VARIABLE, "");
     this.defaultFile = defaultFile;

@@ -154,7 +154,6 @@ final class HttpConnection {
         new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }
 
-  /** Whether the connection can be reused after this response. */
   boolean isReusableAfter(S3HttpResponse response) {
     return !bodyIncomplete && response.allowsConnectionReuse();
   }

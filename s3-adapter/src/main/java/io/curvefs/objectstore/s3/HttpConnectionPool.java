@@ -121,11 +121,7 @@ final class HttpConnectionPool {
     wire.close();
   }
 
-  /**
-   * Returns a connection to the pool.
-   *
-   * @param reusable whether it can be reused for another request
-   */
+  /** Takes back a connection, and closes it unless it is reusable. */
   void release(HttpConnection connection, boolean reusable) {
     busy.remove(connection.wire());
     if (!reusable || !connection.wire().isOpen()) { // look() may have just aborted it

@@ -30,7 +30,6 @@ record HttpProxy(URI address, String user, String password) {
     return address.toString();
   }
 
-  /** The proxy for this URL, or null when there is none. */
   static @Nullable HttpProxy of(URI url, Map<String, String> environment) {
     String scheme = url.getScheme();
     String host = System.getProperty(scheme + ".proxyHost", "");

@@ -259,11 +259,7 @@ final class S3CallExecutor {
     }
   }
 
-  /**
-   * Creates the retry policy for one call.
-   *
-   * @param totalTimeout the timeout of the whole call
-   */
+  /** Creates the retry policy for one call with this total timeout. */
   private S3RetryPolicy newRetryPolicy(Duration totalTimeout) {
     return new S3RetryPolicy(
         limits.totalTimeout(),

@@ -64,11 +64,7 @@ final class S3ClientProvider {
 
   private volatile EndpointClients current;
 
-  /**
-   * Creates the provider.
-   *
-   * @param locationSupplier supplies the bucket's location; queried before each request
-   */
+  /** Queries the bucket's location before each request. */
   S3ClientProvider(
       Supplier<S3Location> locationSupplier,
       CaBundle trusted,

@@ -66,7 +66,6 @@ final class S3HttpResponse {
     return head.getCode();
   }
 
-  /** The value of a header, or null. */
   @Nullable String header(String name) {
     Header header = head.getFirstHeader(name);
     return header == null ? null : header.getValue();
@@ -150,7 +149,6 @@ final class S3HttpResponse {
     return all.toByteArray();
   }
 
-  /** Whether the connection can be reused for the next request. */
   boolean allowsConnectionReuse() {
     return left == 0
         && !buffer.hasBufferedData()

@@ -35,7 +35,6 @@ final class S3OutageMonitor {
   private final LongSupplier nanoClock;
   private final Supplier<CompletableFuture<@Nullable ObjectStoreException>> probe;
 
-  /** Number of attempts in flight. */
   @GuardedBy("this")
   private int inFlight;
 
@@ -74,18 +73,13 @@ final class S3OutageMonitor {
     this.probe = probe;
   }
 
-  /** Records the start of an attempt. */
   synchronized void attemptStarted() {
     if (inFlight++ == 0 && !failing) {
       lastHealthyNanos = nanoClock.getAsLong();
     }
   }
 
-  /**
-   * Records the end of an attempt.
-   *
-   * @param failure null on success
-   */
+  /** Records the end of an attempt. The failure is null on success. */
   synchronized void attemptFinished(@Nullable ObjectStoreException failure) {
     inFlight--;
     if (!indicatesOutage(failure)) {

@@ -7,7 +7,6 @@ package io.curvefs.cli.volume.defrag;
  * @param reason one line on why it was skipped or failed; empty if it was moved
  */
 public record DefragResult(String path, DefragOutcome kind, String reason) {
-  /** Whether the file was moved, was skipped or failed. */
   public enum DefragOutcome {
     MOVED,
     /** All or part of the file was not moved, for an expected reason. */
