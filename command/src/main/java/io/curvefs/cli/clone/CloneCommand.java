@@ -5,7 +5,6 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
-import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.CloneCounts;
 import io.curvefs.client.tree.TreeJobContext;
@@ -22,7 +21,6 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.concurrent.Callable;
-import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -71,11 +69,7 @@ public final class CloneCommand implements Callable<Integer> {
     }
     Path original = source.toRealPath();
     Path directory = destinationDirectory(original);
-    if (MountTable.containing(original).isEmpty()) {
-      throw new IOException(
-          FileNameCodec.of(source)
-              + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
-    }
+    PerFileClone.requireMount(source, original);
     if (Files.isRegularFile(original) && !Files.isReadable(original)) {
       throw new AccessDeniedException(FileNameCodec.of(source));
     }
@@ -89,29 +83,8 @@ public final class CloneCommand implements Callable<Integer> {
     }
 
     long begun = System.nanoTime();
-    Map<String, Long> counts = run(original, ticket, directory);
-    long ownersLost = counts.getOrDefault(CloneCounts.OWNERS_LOST, 0L);
-    long attributesLost = counts.getOrDefault(CloneCounts.ATTRIBUTES_LOST, 0L);
-    if (ownersLost + attributesLost > 0) {
-      System.err.printf(
-          "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
-              + " extended attributes%n",
-          ownersLost, attributesLost);
-    }
-    long skipped = counts.getOrDefault(TreeJobContext.SKIPPED, 0L);
-    System.out.printf(
-        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
-        counts.getOrDefault(CloneCounts.FILES, 0L),
-        bytes(counts),
-        counts.getOrDefault(CloneCounts.DIRECTORIES, 0L),
-        counts.getOrDefault(CloneCounts.OTHERS, 0L),
-        (System.nanoTime() - begun) / 1e9,
-        skipped == 0 ? "" : "; " + skipped + " skipped");
-    return skipped == 0 ? 0 : 1;
-  }
-
-  private static String bytes(Map<String, Long> counts) {
-    return ByteSize.text((double) counts.getOrDefault(CloneCounts.BYTES, 0L));
+    CloneTotals cloned = run(original, ticket, directory);
+    return cloned.print(begun, cloned.count(TreeJobContext.SKIPPED));
   }
 
   /** Returns the real path of the directory that will contain the copy. */
@@ -151,8 +124,7 @@ public final class CloneCommand implements Callable<Integer> {
         FileNameCodec.of(destination) + " already exists: DST must be the new name of the copy");
   }
 
-  /** Runs the job and returns its counters. */
-  private Map<String, Long> run(Path original, String ticket, Path directory) throws IOException {
+  private CloneTotals run(Path original, String ticket, Path directory) throws IOException {
     CloneTree.Builder clone =
         CloneTree.newBuilder()
             .setSource(ticket)
@@ -167,12 +139,12 @@ public final class CloneCommand implements Callable<Integer> {
     TreeStatus last;
     try (job;
         ProgressLine progress = new ProgressLine()) {
-      last = TreeJobRunner.await(job, new CloneProgress(original, isTree, progress));
+      last = TreeJobRunner.await(job, listener(original, isTree, progress));
     } catch (IOException e) {
       throw new IOException(e.getMessage() + advice(isTree), e);
     }
     if (!last.hasFailure()) {
-      return last.getCountsMap();
+      return new CloneTotals(last.getCountsMap());
     }
     boolean hasStarted = last.containsCounts(CloneCounts.DIRECTORIES);
     if (!hasStarted && last.getFailure().getErrno() == ErrorCode.EEXIST.code()) {
@@ -196,41 +168,30 @@ public final class CloneCommand implements Callable<Integer> {
             : "remove it before you try again");
   }
 
-  private final class CloneProgress implements TreeJobRunner.Listener {
-    private final Path original;
-    private final boolean isTree;
-    private final ProgressLine line;
+  private TreeJobRunner.Listener listener(Path original, boolean isTree, ProgressLine line) {
+    return new TreeJobRunner.Listener() {
+      @Override
+      public void progressed(Map<String, Long> counts) {
+        CloneTotals soFar = new CloneTotals(counts);
+        line.show(
+            "cloned %d entries, %s; %d found so far"
+                .formatted(soFar.entries(), soFar.size(), soFar.count(CloneCounts.FOUND)));
+      }
 
-    CloneProgress(Path original, boolean isTree, ProgressLine line) {
-      this.original = original;
-      this.isTree = isTree;
-      this.line = line;
-    }
+      @Override
+      public void skipped(TreeProblem problem) {
+        line.clear();
+        System.err.println("curvefs: skipped: " + TreeJobRunner.describe(original, problem));
+      }
 
-    @Override
-    public void progressed(Map<String, Long> counts) {
-      long cloned =
-          Stream.of(CloneCounts.FILES, CloneCounts.DIRECTORIES, CloneCounts.OTHERS)
-              .mapToLong(name -> counts.getOrDefault(name, 0L))
-              .sum();
-      line.show(
-          "cloned %d entries, %s; %d found so far"
-              .formatted(cloned, bytes(counts), counts.getOrDefault(CloneCounts.FOUND, 0L)));
-    }
-
-    @Override
-    public void skipped(TreeProblem problem) {
-      line.clear();
-      System.err.println("curvefs: skipped: " + TreeJobRunner.describe(original, problem));
-    }
-
-    @Override
-    public void interrupted(TreeStatus last) {
-      line.clear();
-      System.err.println(
-          last.hasFailure()
-              ? "curvefs: interrupted" + advice(isTree)
-              : "curvefs: interrupted after the clone was complete");
-    }
+      @Override
+      public void interrupted(TreeStatus last) {
+        line.clear();
+        System.err.println(
+            last.hasFailure()
+                ? "curvefs: interrupted" + advice(isTree)
+                : "curvefs: interrupted after the clone was complete");
+      }
+    };
   }
 }

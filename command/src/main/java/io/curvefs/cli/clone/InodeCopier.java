@@ -1,12 +1,14 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.client.tree.CloneCounts;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.atomic.LongAdder;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** Copies single inodes with their attributes, and counts them. Thread-safe. */
 final class InodeCopier {
@@ -15,27 +17,21 @@ final class InodeCopier {
   private static final int SETUID_AND_SETGID = 06000;
   private static final int OWNER_ONLY = 0600;
 
-  private final LongAdder files = new LongAdder();
-  private final LongAdder bytes = new LongAdder();
-  private final LongAdder directories = new LongAdder();
-  private final LongAdder others = new LongAdder();
-  private final LongAdder ownersLost = new LongAdder();
-  private final LongAdder attributesLost = new LongAdder();
+  private final Map<String, Long> counts = new ConcurrentHashMap<>();
 
-  TreeCloner.CloneCounts counts() {
-    return new TreeCloner.CloneCounts(
-        files.sum(),
-        bytes.sum(),
-        directories.sum(),
-        others.sum(),
-        ownersLost.sum(),
-        attributesLost.sum());
+  /** Returns a live view of the counters. */
+  CloneTotals totals() {
+    return new CloneTotals(counts);
+  }
+
+  private void count(String name, long amount) {
+    counts.merge(name, amount, Long::sum);
   }
 
   /** Creates a directory that only the owner can enter until {@link #finish}. */
   void makeDirectory(Path copy) throws IOException {
     Files.createDirectory(copy, LocalFiles.OWNER_ONLY_DIRECTORY);
-    directories.increment();
+    count(CloneCounts.DIRECTORIES, 1);
   }
 
   /**
@@ -46,20 +42,20 @@ final class InodeCopier {
   void make(Path original, LstatResult status, Path copy, boolean isHidden) throws IOException {
     if (status.isRegular()) {
       int mode = isHidden ? OWNER_ONLY | (status.permissions() & 0777) : OWNER_ONLY;
-      bytes.add(CloneSyscalls.cloneFile(original, copy, mode));
-      files.increment();
+      count(CloneCounts.BYTES, CloneSyscalls.cloneFile(original, copy, mode));
+      count(CloneCounts.FILES, 1);
     } else if (status.isSymlink()) {
       Files.createSymbolicLink(copy, Files.readSymbolicLink(original));
-      others.increment();
+      count(CloneCounts.OTHERS, 1);
     } else {
       CloneSyscalls.makeNode(copy, status.type() | OWNER_ONLY, status.rdev());
-      others.increment();
+      count(CloneCounts.OTHERS, 1);
     }
   }
 
   void link(Path first, Path further) throws IOException {
     Files.createLink(further, first);
-    others.increment();
+    count(CloneCounts.OTHERS, 1);
   }
 
   /** Removes the ACLs that a new inode inherited from its directory. */
@@ -81,7 +77,7 @@ final class InodeCopier {
     int mode = status.permissions();
     if ((made.uid() != status.uid() || made.gid() != status.gid())
         && !CloneSyscalls.setOwner(copy, status.uid(), status.gid())) {
-      ownersLost.increment();
+      count(CloneCounts.OWNERS_LOST, 1);
       boolean hasGroup =
           made.gid() == status.gid() || CloneSyscalls.setOwner(copy, -1, status.gid());
       if (!hasGroup || !status.isDirectory()) {
@@ -93,7 +89,7 @@ final class InodeCopier {
     names.sort(Comparator.comparing(ACCESS_ACL::equals));
     for (String name : names) {
       if (!CloneSyscalls.copyAttribute(original, copy, name)) {
-        attributesLost.increment();
+        count(CloneCounts.ATTRIBUTES_LOST, 1);
       }
     }
     if (!status.isSymlink() && made.permissions() != mode) {

@@ -1,5 +1,6 @@
 package io.curvefs.cli.clone;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
@@ -10,7 +11,6 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
@@ -52,32 +52,20 @@ public final class PerFileClone {
     requireCloneSupport(original);
 
     long begun = System.nanoTime();
-    TreeCloner.CloneCounts cloned = run(original, copy);
-    if (cloned.ownersLost() + cloned.attributesLost() > 0) {
-      System.err.printf(
-          "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
-              + " extended attributes%n",
-          cloned.ownersLost(), cloned.attributesLost());
-    }
-    System.out.printf(
-        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
-        cloned.files(),
-        ByteSize.text(cloned.bytes()),
-        cloned.directories(),
-        cloned.others(),
-        (System.nanoTime() - begun) / 1e9,
-        skipped == 0 ? "" : "; " + skipped + " skipped");
-    return skipped == 0 ? 0 : 1;
+    CloneTotals cloned = run(original, copy);
+    return cloned.print(begun, skipped);
+  }
+
+  /** Returns the mount that contains {@code original}, the real path of {@code source}. */
+  @CanIgnoreReturnValue
+  static MountTable.MountEntry requireMount(Path source, Path original) throws IOException {
+    String advice = " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them";
+    return MountTable.containing(original)
+        .orElseThrow(() -> new IOException(FileNameCodec.of(source) + advice));
   }
 
   private void requireCloneSupport(Path original) throws IOException {
-    MountTable.MountEntry entry =
-        MountTable.containing(original)
-            .orElseThrow(
-                () ->
-                    new IOException(
-                        FileNameCodec.of(source)
-                            + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
+    MountTable.MountEntry entry = requireMount(source, original);
     MountSourceAddress spec = MountSourceAddress.parse(entry.source());
     try (AdminClient client = new AdminClient(spec.servers())) {
       Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT_TIMEOUT);
@@ -123,7 +111,7 @@ public final class PerFileClone {
     }
   }
 
-  private TreeCloner.CloneCounts run(Path original, Path copy) throws IOException {
+  private CloneTotals run(Path original, Path copy) throws IOException {
     try (ProgressLine lines = new ProgressLine();
         TerminalProgressBar bar =
             TerminalDetector.isStderrTerminal()
@@ -132,12 +120,12 @@ public final class PerFileClone {
       TreeCloner.CloneListener listener =
           new TreeCloner.CloneListener() {
             @Override
-            public void progressed(TreeCloner.CloneCounts soFar) {
-              String bytes = ByteSize.text(soFar.bytes());
+            public void progressed(CloneTotals soFar) {
+
               if (bar.isShown()) {
-                bar.show(soFar.names(), bytes);
+                bar.show(soFar.entries(), soFar.size());
               } else {
-                lines.show("cloned " + soFar.names() + " entries, " + bytes);
+                lines.show("cloned " + soFar.entries() + " entries, " + soFar.size());
               }
             }
 

@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * in a directory sets its attributes. Unreadable or concurrently deleted entries are skipped; any
  * other failure aborts the clone. Single use.
  */
-public final class TreeCloner {
+final class TreeCloner {
   private static final int WAITING_MAX = 1024;
   private static final long PROGRESS_MILLIS = 200;
 
@@ -44,23 +44,9 @@ public final class TreeCloner {
    */
   private final Map<Long, CompletableFuture<@Nullable Path>> linked = new ConcurrentHashMap<>();
 
-  /**
-   * Counts of what a clone created.
-   *
-   * @param others symbolic links, additional hard links and special files
-   * @param ownersLost inodes whose owner or group the caller is not permitted to set
-   * @param attributesLost extended attributes that the caller is not permitted to read or set
-   */
-  public record CloneCounts(
-      long files, long bytes, long directories, long others, long ownersLost, long attributesLost) {
-    public long names() {
-      return files + directories + others;
-    }
-  }
-
   /** Receives progress on the thread that runs the clone. */
-  public interface CloneListener {
-    void progressed(CloneCounts soFar);
+  interface CloneListener {
+    void progressed(CloneTotals soFar);
 
     void skipped(IOException reason);
   }
@@ -98,7 +84,7 @@ public final class TreeCloner {
     }
   }
 
-  public TreeCloner(int threads, CloneListener listener) {
+  TreeCloner(int threads, CloneListener listener) {
     this.listener = listener;
     this.workers =
         new ThreadPoolExecutor(
@@ -115,13 +101,13 @@ public final class TreeCloner {
    *
    * @param copy must not exist; a partial copy remains after a failure
    */
-  public CloneCounts run(Path original, Path copy) throws IOException {
+  CloneTotals run(Path original, Path copy) throws IOException {
     LstatResult status = LstatResult.of(original);
     if (!status.isDirectory()) {
       copies.make(original, status, copy, false);
       copies.removeInheritedAcls(copy);
       copies.finish(original, status, copy);
-      return copies.counts();
+      return copies.totals();
     }
 
     copies.makeDirectory(copy);
@@ -138,7 +124,7 @@ public final class TreeCloner {
     if (failed != null) {
       throw new IllegalStateException(failed);
     }
-    return copies.counts();
+    return copies.totals();
   }
 
   private void fill(PendingDirectory directory, LstatResult top) {
@@ -232,6 +218,6 @@ public final class TreeCloner {
     for (IOException reason = skipped.poll(); reason != null; reason = skipped.poll()) {
       listener.skipped(reason);
     }
-    listener.progressed(copies.counts());
+    listener.progressed(copies.totals());
   }
 }

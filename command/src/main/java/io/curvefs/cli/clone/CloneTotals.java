@@ -1,0 +1,41 @@
+package io.curvefs.cli.clone;
+
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.tree.CloneCounts;
+import java.util.Map;
+
+/** What a clone has created, by the counter names of {@link CloneCounts}. */
+record CloneTotals(Map<String, Long> counts) {
+  long count(String name) {
+    return counts.getOrDefault(name, 0L);
+  }
+
+  long entries() {
+    return count(CloneCounts.FILES) + count(CloneCounts.DIRECTORIES) + count(CloneCounts.OTHERS);
+  }
+
+  String size() {
+    return ByteSize.text(count(CloneCounts.BYTES));
+  }
+
+  /** Prints the result of a finished clone, and returns the exit status. */
+  int print(long begunNanos, long skipped) {
+    long ownersLost = count(CloneCounts.OWNERS_LOST);
+    long attributesLost = count(CloneCounts.ATTRIBUTES_LOST);
+    if (ownersLost + attributesLost > 0) {
+      System.err.printf(
+          "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
+              + " extended attributes%n",
+          ownersLost, attributesLost);
+    }
+    System.out.printf(
+        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
+        count(CloneCounts.FILES),
+        size(),
+        count(CloneCounts.DIRECTORIES),
+        count(CloneCounts.OTHERS),
+        (System.nanoTime() - begunNanos) / 1e9,
+        skipped == 0 ? "" : "; " + skipped + " skipped");
+    return skipped == 0 ? 0 : 1;
+  }
+}
