@@ -75,9 +75,9 @@ public final class GcCommand extends FileSystemArgumentCommand {
   private final List<String> keys = new ArrayList<>();
 
   /** The objects retained for one write-back journal. */
-  private record JournalRetention(String journal, String place, long objects, long bytes) {
+  private record JournalRetention(String journal, String place, ObjectCount count) {
     JournalRetention plus(JournalRetention more) {
-      return new JournalRetention(journal, place, objects + more.objects, bytes + more.bytes);
+      return new JournalRetention(journal, place, count.plus(more.count));
     }
   }
 
@@ -107,7 +107,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
                 new UncachedMetadataReader(asked),
                 store,
                 options,
-                (key, bytes) -> leaked(key, bars),
+                key -> leaked(key, bars),
                 bars::showTask);
         run(sweep);
         journals = journals(sweep, store);
@@ -146,16 +146,11 @@ public final class GcCommand extends FileSystemArgumentCommand {
   private static Collection<JournalRetention> journals(LeakedObjectSweep sweep, ObjectStore store)
       throws IOException {
     Map<String, JournalRetention> journals = new TreeMap<>();
-    for (Map.Entry<JournalClaimMarker, LeakedObjectSweep.ObjectCount> each :
-        sweep.claimed().entrySet()) {
+    for (Map.Entry<JournalClaimMarker, ObjectCount> each : sweep.claimed().entrySet()) {
       JournalClaimMarker claim = each.getKey();
       journals.merge(
           claim.journal(),
-          new JournalRetention(
-              claim.journal(),
-              claim.readLocation(store),
-              each.getValue().objects(),
-              each.getValue().bytes()),
+          new JournalRetention(claim.journal(), claim.readLocation(store), each.getValue()),
           JournalRetention::plus);
     }
     return journals.values();
@@ -186,8 +181,8 @@ public final class GcCommand extends FileSystemArgumentCommand {
                         new JsonObject()
                             .with("id", kept.journal)
                             .with("place", kept.place)
-                            .with("objects", kept.objects)
-                            .with("size_bytes", kept.bytes))
+                            .with("objects", kept.count.objects())
+                            .with("size_bytes", kept.count.bytes()))
                 .toList())
         .withIf(list, "leaked", keys);
   }
@@ -195,7 +190,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
   private void print(LeakedObjectSweep sweep, Collection<JournalRetention> journals) {
     TextTable table = new TextTable("OBJECTS", "SIZE", "");
     for (LeakedObjectSweep.ObjectDisposition fate : LeakedObjectSweep.ObjectDisposition.values()) {
-      LeakedObjectSweep.ObjectCount count = sweep.count(fate);
+      ObjectCount count = sweep.count(fate);
       if (count.objects() > 0
           || fate == LeakedObjectSweep.ObjectDisposition.USED
           || fate == LeakedObjectSweep.ObjectDisposition.LEAKED) {
@@ -210,7 +205,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
       System.out.printf(
           "%d objects are kept for the write-back journal at %s: mount there again; if the"
               + " journal is permanently lost, add --lost-journal %s%n",
-          kept.objects, TerminalEscaper.escape(kept.place), kept.journal);
+          kept.count.objects(), TerminalEscaper.escape(kept.place), kept.journal);
     }
     if (!delete && sweep.count(LeakedObjectSweep.ObjectDisposition.LEAKED).objects() > 0) {
       System.out.println(

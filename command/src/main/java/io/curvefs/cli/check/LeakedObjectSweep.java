@@ -33,6 +33,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
@@ -69,26 +70,14 @@ public final class LeakedObjectSweep {
    */
   public record SweepOptions(Duration age, boolean delete, Set<String> lostJournals) {}
 
-  /** A number of objects and their total size. */
-  public record ObjectCount(long objects, long bytes) {
-    static final ObjectCount NONE = new ObjectCount(0, 0);
-
-    ObjectCount plus(ObjectCount more) {
-      return new ObjectCount(objects + more.objects, bytes + more.bytes);
-    }
-  }
-
-  /** Receives each leaked object, after its deletion if deletion is enabled. */
-  @FunctionalInterface
-  public interface LeakListener {
-    void leaked(String key, long bytes);
-  }
-
   private final UncachedMetadataReader reads;
   private final ObjectStore store;
   private final FileSystem fileSystem;
   private final SweepOptions options;
-  private final LeakListener listener;
+
+  /** Receives the key of each leaked object, after its deletion if deletion is enabled. */
+  private final Consumer<String> listener;
+
   private final TaskProgressListener progress;
   private final Map<ObjectDisposition, ObjectCount> counts = new EnumMap<>(ObjectDisposition.class);
   private final Map<JournalClaimMarker, ObjectCount> claimed = new LinkedHashMap<>();
@@ -99,7 +88,7 @@ public final class LeakedObjectSweep {
       UncachedMetadataReader reads,
       ObjectStore store,
       SweepOptions options,
-      LeakListener listener,
+      Consumer<String> listener,
       TaskProgressListener progress) {
     this.reads = reads;
     this.store = store;
@@ -241,7 +230,7 @@ public final class LeakedObjectSweep {
       delete(run, old);
     } else {
       for (int at : run.marked(ObjectDisposition.LEAKED)) {
-        listener.leaked(ObjectKeys.block(run.block(at)), run.bytes(at));
+        listener.accept(ObjectKeys.block(run.block(at)));
       }
     }
     for (int at = 0; at < run.size(); at++) {
@@ -374,7 +363,7 @@ public final class LeakedObjectSweep {
       Map<String, ObjectListPage.ListedObject> found = new HashMap<>();
       page.objects().forEach(item -> found.put(item.key(), item));
       String last = page.next();
-      List<ObjectListPage.ListedObject> toDelete = new ArrayList<>();
+      List<String> toDelete = new ArrayList<>();
       for (int begun = next; next < leaked.length; next++) {
         String key = ObjectKeys.block(run.block(leaked[next]));
         if (next > begun
@@ -383,14 +372,14 @@ public final class LeakedObjectSweep {
         }
         ObjectListPage.ListedObject item = found.get(key);
         if (item != null && isOlder(item, old)) {
-          toDelete.add(item);
+          toDelete.add(key);
         } else {
           run.mark(leaked[next], item == null ? ObjectDisposition.QUEUED : ObjectDisposition.YOUNG);
         }
       }
-      store.delete(toDelete.stream().map(ObjectListPage.ListedObject::key).toList());
+      store.delete(toDelete);
       deleted += toDelete.size();
-      toDelete.forEach(item -> listener.leaked(item.key(), item.bytes()));
+      toDelete.forEach(listener);
       progress.show("deleting objects", next, leaked.length);
     }
   }

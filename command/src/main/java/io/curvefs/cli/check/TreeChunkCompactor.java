@@ -85,24 +85,6 @@ public final class TreeChunkCompactor {
    */
   public record CompactionOptions(boolean clones, boolean materialize) {}
 
-  /** A number of objects and their total size. */
-  public record ObjectFootprint(long objects, long bytes) {
-    static ObjectFootprint of(List<Extent> extents) {
-      long[] sums = {0, 0};
-      ReferencedObjectSet.of(extents)
-          .forEach(
-              (slice, block, length) -> {
-                sums[0]++;
-                sums[1] += length;
-              });
-      return new ObjectFootprint(sums[0], sums[1]);
-    }
-
-    ObjectFootprint plus(ObjectFootprint more) {
-      return new ObjectFootprint(objects + more.objects, bytes + more.bytes);
-    }
-  }
-
   /** Why a chunk of a file could not be compacted. */
   public record ChunkFailure(InodeId file, long offset, String reason) {}
 
@@ -113,12 +95,12 @@ public final class TreeChunkCompactor {
    */
   private record ChunkCompactionResult(
       ChunkOutcome result,
-      ObjectFootprint before,
-      ObjectFootprint after,
+      ObjectCount before,
+      ObjectCount after,
       long copiedBytes,
       long materializedBytes,
       @Nullable ChunkFailure failure) {
-    static ChunkCompactionResult unchanged(ChunkOutcome result, ObjectFootprint stored) {
+    static ChunkCompactionResult unchanged(ChunkOutcome result, ObjectCount stored) {
       return new ChunkCompactionResult(result, stored, stored, 0, 0, null);
     }
   }
@@ -140,8 +122,8 @@ public final class TreeChunkCompactor {
 
   private final Map<ChunkOutcome, Long> chunks = new EnumMap<>(ChunkOutcome.class);
   private final List<ChunkFailure> failures = new ArrayList<>();
-  private ObjectFootprint before = new ObjectFootprint(0, 0);
-  private ObjectFootprint after = new ObjectFootprint(0, 0);
+  private ObjectCount before = ObjectCount.NONE;
+  private ObjectCount after = ObjectCount.NONE;
   private long files;
   private long copiedBytes;
   private long materializedBytes;
@@ -178,11 +160,11 @@ public final class TreeChunkCompactor {
   }
 
   /** Returns the objects that all chunks referenced before the compaction. */
-  public ObjectFootprint before() {
+  public ObjectCount before() {
     return before;
   }
 
-  public ObjectFootprint after() {
+  public ObjectCount after() {
     return after;
   }
 
@@ -252,10 +234,10 @@ public final class TreeChunkCompactor {
     List<Extent> compacted = dropsImported ? visible : ImportedExtents.own(visible);
     long bytes = length(compacted);
     long imported = bytes - length(ImportedExtents.own(compacted));
-    ObjectFootprint now = ObjectFootprint.of(extents);
-    ObjectFootprint least =
-        new ObjectFootprint((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
-    boolean needsCopy = imported > 0 || !ObjectFootprint.of(compacted).equals(least);
+    ObjectCount now = ObjectCount.of(extents);
+    ObjectCount least =
+        new ObjectCount((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
+    boolean needsCopy = imported > 0 || !ObjectCount.of(compacted).equals(least);
     NamespaceClient changing = namespace;
     ChunkCompactionResult expected =
         new ChunkCompactionResult(
@@ -348,7 +330,7 @@ public final class TreeChunkCompactor {
    * its old objects.
    */
   private ChunkCompactionResult unreadable(
-      ReplaceExtents.Builder replace, ObjectFootprint stored, String reason) throws IOException {
+      ReplaceExtents.Builder replace, ObjectCount stored, String reason) throws IOException {
     InodeId file = new InodeId(replace.getInode());
     boolean isSame =
         reads.chunks(file, replace.getIndex(), 1).stream()

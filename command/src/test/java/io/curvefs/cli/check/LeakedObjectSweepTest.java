@@ -60,7 +60,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
         through,
         store,
         new LeakedObjectSweep.SweepOptions(DAY, delete, Set.of(lostJournals)),
-        (key, bytes) -> leaked.add(key),
+        leaked::add,
         TaskProgressListener.NONE);
   }
 
@@ -403,8 +403,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
                 LeakedObjectSweep.SweepOptions all =
                     new LeakedObjectSweep.SweepOptions(Duration.ofDays(-1), true, Set.of());
                 LeakedObjectSweep sweep =
-                    new LeakedObjectSweep(
-                        reads, store, all, (key, bytes) -> {}, TaskProgressListener.NONE);
+                    new LeakedObjectSweep(reads, store, all, key -> {}, TaskProgressListener.NONE);
                 sweep.run(Instant.now());
                 found +=
                     new ObjectIntegrityCheck(reads, store, true, TaskProgressListener.NONE)
