@@ -11,7 +11,6 @@ import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.ListCacheClustersRequest;
 import io.curvefs.proto.RemoveCacheClusterRequest;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
@@ -225,11 +224,9 @@ public final class CacheClusterCommand {
 
   private static void printWeights(CacheMembers members) {
     if (members.weights().values().stream().distinct().count() > 1) {
-      members
-          .weights()
-          .keySet()
-          .forEach(
-              server -> System.out.printf("  %-32s %s%n", server, weightText(members, server)));
+      for (HostPort server : members.weights().keySet()) {
+        System.out.printf("  %-32s %s%n", server, weightText(members, server));
+      }
     }
   }
 
@@ -248,7 +245,10 @@ public final class CacheClusterCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<CacheClusterStatus> all = listClusters(this);
+      List<CacheClusterStatus> all;
+      try (AdminClient client = connect()) {
+        all = CacheClusterEditor.list(client);
+      }
       List<HostPort> everyServer =
           all.stream()
               .flatMap(status -> addresses(status.getCluster()).stream())
@@ -413,15 +413,6 @@ public final class CacheClusterCommand {
         BindCacheClusterRequest.newBuilder().setFileSystem(fileSystem).setCluster(cluster);
     command.callCoordinatorOnce(
         CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
-  }
-
-  private static List<CacheClusterStatus> listClusters(MetaServerRequestCommand command)
-      throws IOException {
-    ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
-    return command
-        .callCoordinatorOnce(
-            CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.DEFAULT_TIMEOUT)
-        .getCacheClustersList();
   }
 
   private static List<HostPort> addresses(CacheCluster cluster) {

@@ -27,15 +27,16 @@ record CacheClusterEditor(AdminClient client, String name) {
   record Change(CacheMembers before, CacheMembers after) {}
 
   /** All registered clusters. */
-  private List<CacheCluster> all() throws IOException {
+  static List<CacheClusterStatus> list(AdminClient client) throws IOException {
     ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
     return client
         .callCoordinator(
             CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.DEFAULT_TIMEOUT)
-        .getCacheClustersList()
-        .stream()
-        .map(CacheClusterStatus::getCluster)
-        .toList();
+        .getCacheClustersList();
+  }
+
+  private List<CacheCluster> all() throws IOException {
+    return list(client).stream().map(CacheClusterStatus::getCluster).toList();
   }
 
   private Optional<CacheCluster> among(List<CacheCluster> all) {

@@ -162,7 +162,7 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static KeptKey sendKeyRequest(RpcClient rpc, HostPort server, KeyRequest.Builder request)
+  static KeptKey sendKeyRequest(RpcClient rpc, HostPort server, KeyRequest.Builder request)
       throws IOException {
     return AdminClient.await(
             rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, RPC_TIMEOUT))

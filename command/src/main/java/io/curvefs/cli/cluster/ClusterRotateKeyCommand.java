@@ -9,7 +9,6 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeptKey;
-import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.RotationStep;
@@ -20,11 +19,9 @@ import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.auth.TokenSource.Keyring;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
-import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -45,7 +42,7 @@ import picocli.CommandLine.Option;
           + " interrupted, run the command again."
     })
 final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
-  private static final Duration RPC_TIMEOUT = Duration.ofSeconds(15);
+
   private static final String UPGRADE = "upgrade all of them";
   private static final String ALL_UP =
       "all metaservers must be up, and accept this user's token as an admin token";
@@ -207,14 +204,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     for (ServerInfo server : servers) {
       try {
         states.add(
-            AdminClient.await(
-                    rpc.call(
-                        LeaderClient.address(server),
-                        RpcMethod.KEY,
-                        request.build(),
-                        KeyReply.class,
-                        RPC_TIMEOUT))
-                .getKept());
+            ClusterEnableAuthCommand.sendKeyRequest(rpc, LeaderClient.address(server), request));
       } catch (ErrorCodeException e) {
         throw new IOException(
             "%s: metaserver %d: %s".formatted(onFailure, server.getId(), e.getMessage()), e);

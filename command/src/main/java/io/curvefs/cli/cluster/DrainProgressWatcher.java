@@ -12,7 +12,7 @@ import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
 /** Asks the cluster to drain a metaserver, and shows the progress. */
-final class DrainProgressWatcher {
+record DrainProgressWatcher(AdminClient client, int id) {
   private static final long POLL_MILLIS = 500;
 
   /** The cluster aborts a replica copy that stalls for two minutes, and restarts it later. */
@@ -22,14 +22,6 @@ final class DrainProgressWatcher {
   private static final long NEW_PROBLEM_NANOS = TimeUnit.SECONDS.toNanos(3);
 
   private static final long REMINDER_NANOS = TimeUnit.MINUTES.toNanos(1);
-
-  private final AdminClient client;
-  private final int id;
-
-  DrainProgressWatcher(AdminClient client, int id) {
-    this.client = client;
-    this.id = id;
-  }
 
   void cancel() throws IOException {
     send(EmptyServerRequest.newBuilder().setKeep(true));

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
 class ClusterHealthReportTest {
   private static final double GIB = 1L << 30;
   private static final long MINUTE = 60_000;
+  private static final PeerConnectivity CONNECTED = new PeerConnectivity(Set.of(), Set.of(), false);
 
   private final List<MetaserverStatus> servers = new ArrayList<>();
   private final Routing.Builder routing =
@@ -47,7 +48,7 @@ class ClusterHealthReportTest {
         behind,
         free,
         null,
-        PeerConnectivity.GOOD);
+        CONNECTED);
   }
 
   private void up(int id, Integer... leads) {
@@ -62,7 +63,7 @@ class ClusterHealthReportTest {
             0,
             70 * GIB,
             ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build(),
-            PeerConnectivity.GOOD));
+            CONNECTED));
   }
 
   private void down(int id, int groups, ServerBalance.Builder told) {
@@ -77,7 +78,7 @@ class ClusterHealthReportTest {
             0,
             null,
             told.setServer(id).build(),
-            PeerConnectivity.GOOD));
+            CONNECTED));
   }
 
   private static ServerBalance.Builder silent(long millis) {
@@ -145,7 +146,7 @@ class ClusterHealthReportTest {
 
   @Test
   void a_running_server_whose_heartbeats_are_lost_is_not_healthy() {
-    third(PeerConnectivity.GOOD, MINUTE);
+    third(CONNECTED, MINUTE);
     assertThat(lines())
         .singleElement()
         .asString()

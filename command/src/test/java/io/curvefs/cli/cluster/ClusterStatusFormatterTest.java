@@ -22,7 +22,7 @@ class ClusterStatusFormatterTest {
         7,
         answers ? 3.0 * (1L << 30) : null,
         told,
-        ReportedClusterStatus.PeerConnectivity.GOOD);
+        new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false));
   }
 
   private static ServerBalance.Builder told() {
