@@ -8,12 +8,12 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
-import java.time.Instant;
 import java.util.Map;
 import java.util.Objects;
 
@@ -79,10 +79,6 @@ record LocalInode(Object key, Inode inode) {
   }
 
   private static Timestamp time(Object fileTime) {
-    Instant time = ((FileTime) fileTime).toInstant();
-    return Timestamp.newBuilder()
-        .setSeconds(time.getEpochSecond())
-        .setNanos(time.getNano())
-        .build();
+    return WallClock.of(((FileTime) fileTime).toInstant());
   }
 }

@@ -6,39 +6,30 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.function.LongConsumer;
 
-/** A dump file that has been validated and can be read again. */
-public final class DumpFile {
-  private final String source;
-  private final Path file;
-  private final DumpHeader header;
-  private final DumpTotals totals;
-  private final DumpObjectReferences objects;
-
+/**
+ * A dump file that has been validated and can be read again.
+ *
+ * @param source its name in messages
+ */
+public record DumpFile(
+    String source, Path file, DumpHeader header, DumpTotals totals, DumpObjectReferences objects) {
   /** Receives each entry of a dump. */
   @FunctionalInterface
   public interface EntryConsumer {
     void accept(DumpEntry entry) throws IOException;
   }
 
-  private DumpFile(String source, Path file, DumpReader read, DumpObjectReferences objects) {
-    this.source = source;
-    this.file = file;
-    this.header = read.header();
-    this.totals = read.totals();
-    this.objects = objects;
-  }
-
   /**
    * Reads and validates the whole dump.
    *
-   * @param source its name in messages
    * @param progress receives the number of lines read
    * @throws IOException as for {@link DumpReader}
    */
   public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
     DumpObjectReferences.ObjectCollector objects = new DumpObjectReferences.ObjectCollector();
     DumpReader read = read(source, file, objects::add, progress);
-    return new DumpFile(source, file, read, objects.end(read.header().nextSession()));
+    return new DumpFile(
+        source, file, read.header(), read.totals(), objects.end(read.header().nextSession()));
   }
 
   private static DumpReader read(
@@ -63,17 +54,5 @@ public final class DumpFile {
     if (!read(source, file, entries, progress).totals().equals(totals)) {
       throw new IOException(source + " was replaced while it was read: load it again");
     }
-  }
-
-  public DumpHeader header() {
-    return header;
-  }
-
-  public DumpTotals totals() {
-    return totals;
-  }
-
-  public DumpObjectReferences objects() {
-    return objects;
   }
 }

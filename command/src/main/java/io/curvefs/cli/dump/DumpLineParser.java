@@ -82,16 +82,13 @@ final class DumpLineParser {
   }
 
   private BucketOptions bucketOptions() {
-    JsonNode requesterPays = json.path("requester_pays");
-    if (!requesterPays.isMissingNode() && !requesterPays.isBoolean()) {
-      throw invalidValue("requester_pays");
-    }
+    boolean requesterPays = json.has("requester_pays") && flag("requester_pays");
     BucketOptions options =
         BucketOptions.newBuilder()
-            .setSse(json.has("sse") ? text("sse") : "")
-            .setSseKmsKeyId(json.has("sse_kms_key_id") ? text("sse_kms_key_id") : "")
-            .setStorageClass(json.has("storage_class") ? text("storage_class") : "")
-            .setRequesterPays(requesterPays.isBoolean() && requesterPays.booleanValue())
+            .setSse(textOrEmpty("sse"))
+            .setSseKmsKeyId(textOrEmpty("sse_kms_key_id"))
+            .setStorageClass(textOrEmpty("storage_class"))
+            .setRequesterPays(requesterPays)
             .build();
     S3RequestOptions.requireValid(options);
     return options;
@@ -203,7 +200,7 @@ final class DumpLineParser {
         .setKey(text("key"))
         .setSize(size)
         .setEtag(etag)
-        .setVersionId(json.has("version_id") ? text("version_id") : "")
+        .setVersionId(textOrEmpty("version_id"))
         .setOffset(number("offset_bytes", size - sliceLength))
         .build();
   }
@@ -247,6 +244,10 @@ final class DumpLineParser {
     return value.stringValue();
   }
 
+  private String textOrEmpty(String key) {
+    return json.has(key) ? text(key) : "";
+  }
+
   private static String matching(JsonNode value, String key, Pattern form) {
     if (!value.isString() || !form.matcher(value.stringValue()).matches()) {
       throw invalidValue(key);
@@ -272,9 +273,7 @@ final class DumpLineParser {
   /** Decodes a base64 value; empty if the key is absent. */
   private ByteString base64(String key) {
     try {
-      return json.has(key)
-          ? ByteString.copyFrom(Base64.getDecoder().decode(text(key)))
-          : ByteString.EMPTY;
+      return ByteString.copyFrom(Base64.getDecoder().decode(textOrEmpty(key)));
     } catch (IllegalArgumentException e) {
       throw new IllegalArgumentException("'" + key + "' is not valid base64", e);
     }

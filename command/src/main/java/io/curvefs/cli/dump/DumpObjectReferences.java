@@ -13,6 +13,7 @@ import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.Set;
@@ -118,10 +119,8 @@ public final class DumpObjectReferences {
   }
 
   private static void forEachBlock(Extent extent, LongConsumer fingerprints) {
-    ReferencedObjectSet blocks = new ReferencedObjectSet();
-    blocks.add(extent);
-    blocks.forEach(
-        (slice, index, length) -> fingerprints.accept(fingerprint(slice, index, length)));
+    ReferencedObjectSet.of(List.of(extent))
+        .forEach((slice, index, length) -> fingerprints.accept(fingerprint(slice, index, length)));
   }
 
   /**

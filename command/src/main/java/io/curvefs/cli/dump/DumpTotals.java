@@ -1,9 +1,9 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.proto.FileType;
+import io.curvefs.runtime.io.Checksums;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
 /**
@@ -20,7 +20,7 @@ public record DumpTotals(
 
   /** Accumulates the totals of the lines written or read. Not thread-safe. */
   static final class TotalsAccumulator {
-    private final MessageDigest digest = newDigest();
+    private final MessageDigest digest = Checksums.newSha256();
     private long lines;
     private long inodes;
     private long directories;
@@ -54,14 +54,6 @@ public record DumpTotals(
     DumpTotals totals() {
       String sha256 = HexFormat.of().formatHex(digest.digest());
       return new DumpTotals(lines, inodes, directories, files, lengthBytes, sha256);
-    }
-
-    private static MessageDigest newDigest() {
-      try {
-        return MessageDigest.getInstance("SHA-256");
-      } catch (NoSuchAlgorithmException e) {
-        throw new IllegalStateException("every Java has SHA-256", e);
-      }
     }
   }
 }

@@ -17,6 +17,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.StringJoiner;
+import java.util.function.Function;
 
 /**
  * Writes the lines of a dump. Generates the JSON itself, so the same tree yields the same bytes
@@ -52,9 +53,7 @@ public final class DumpWriter {
       line.text("release", header.release());
     }
     if (!header.sources().isEmpty()) {
-      StringJoiner sources = new StringJoiner(",", "[", "]");
-      header.sources().forEach(source -> sources.add(source(source).toString()));
-      line.raw("sources", sources);
+      line.raw("sources", array(header.sources(), DumpWriter::source));
     }
     counter.add(write(line));
   }
@@ -121,7 +120,7 @@ public final class DumpWriter {
     }
     return new JsonLineBuilder("extents")
         .bytes("path", entry.path())
-        .raw("extents", pieces(((DumpEntry.ExtentsEntry) entry).pieces()));
+        .raw("extents", array(((DumpEntry.ExtentsEntry) entry).pieces(), DumpWriter::piece));
   }
 
   private static JsonLineBuilder node(ByteString path, Inode inode) {
@@ -166,13 +165,11 @@ public final class DumpWriter {
           .raw("quota_inodes", extras.getQuota().getInodesMax());
     }
     if (extras.getPromisedCount() > 0) {
-      StringJoiner spans = new StringJoiner(",", "[", "]");
-      extras
-          .getPromisedList()
-          .forEach(
-              span ->
-                  spans.add("[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
-      line.raw("promised", spans);
+      line.raw(
+          "promised",
+          array(
+              extras.getPromisedList(),
+              span -> "[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
     }
     if (extras.hasImported()) {
       ImportRecord record = extras.getImported();
@@ -186,23 +183,26 @@ public final class DumpWriter {
     }
   }
 
-  private static StringJoiner pieces(List<DumpEntry.ChunkExtent> pieces) {
+  /** Joins the string forms of the converted elements, which must be valid JSON. */
+  private static <T> StringJoiner array(List<T> elements, Function<T, Object> toJson) {
     StringJoiner all = new StringJoiner(",", "[", "]");
-    for (DumpEntry.ChunkExtent piece : pieces) {
-      Extent extent = piece.extent();
-      StringJoiner fields =
-          new StringJoiner(",", "[", "]")
-              .add(Long.toString(piece.offset()))
-              .add(Integer.toString(extent.getLength()))
-              .add('"' + HEX.toHexDigits(extent.getSlice()) + '"')
-              .add(Integer.toString(extent.getSliceOffset()))
-              .add(Integer.toString(extent.getSliceLength()));
-      if (extent.hasImported()) {
-        fields.add(importedObject(extent.getImported()).toString());
-      }
-      all.add(fields.toString());
-    }
+    elements.forEach(element -> all.add(toJson.apply(element).toString()));
     return all;
+  }
+
+  private static StringJoiner piece(DumpEntry.ChunkExtent piece) {
+    Extent extent = piece.extent();
+    StringJoiner fields =
+        new StringJoiner(",", "[", "]")
+            .add(Long.toString(piece.offset()))
+            .add(Integer.toString(extent.getLength()))
+            .add('"' + HEX.toHexDigits(extent.getSlice()) + '"')
+            .add(Integer.toString(extent.getSliceOffset()))
+            .add(Integer.toString(extent.getSliceLength()));
+    if (extent.hasImported()) {
+      fields.add(importedObject(extent.getImported()).toString());
+    }
+    return fields;
   }
 
   private static JsonLineBuilder importedObject(ImportedObject object) {
