@@ -8,7 +8,7 @@ import java.io.IOException;
 import java.time.Duration;
 
 /** Checks that no blocks are leaked or allocated twice. */
-final class BlockAccountingChecker {
+record BlockAccountingChecker(CrashTestCluster cluster, CrashTestCounters findings) {
   /**
    * Long enough for a dead mount's session to expire, and for its blocks and those of the files it
    * held open to leave quarantine.
@@ -16,14 +16,6 @@ final class BlockAccountingChecker {
   private static final Duration SETTLE_TIMEOUT = Duration.ofMinutes(3);
 
   private static final long POLL_MILLIS = 500;
-
-  private final CrashTestCluster cluster;
-  private final CrashTestCounters findings;
-
-  BlockAccountingChecker(CrashTestCluster cluster, CrashTestCounters findings) {
-    this.cluster = cluster;
-    this.findings = findings;
-  }
 
   /** Runs fsck and records the result. Safe while the file system is in use. */
   void fsck(String when) throws IOException {

@@ -12,7 +12,7 @@ import tools.jackson.databind.json.JsonMapper;
  * Runs defragmentation alongside the other activity, sometimes with a crash point armed.
  * Single-threaded.
  */
-final class CrashTestDefragRunner {
+record CrashTestDefragRunner(CrashTestCluster cluster, CrashTestCounters findings, Random random) {
   private static final int PAUSE_MILLIS = 2_000;
   private static final int PERCENT_CRASHES = 40;
 
@@ -25,16 +25,6 @@ final class CrashTestDefragRunner {
           CrashPoint.BLOCKS_WRITTEN,
           CrashPoint.DEVICES_FLUSHED,
           CrashPoint.BLOCKS_COMMITTED);
-
-  private final CrashTestCluster cluster;
-  private final CrashTestCounters findings;
-  private final Random random;
-
-  CrashTestDefragRunner(CrashTestCluster cluster, CrashTestCounters findings, Random random) {
-    this.cluster = cluster;
-    this.findings = findings;
-    this.random = random;
-  }
 
   /**
    * Runs one defragmentation. A failure caused by unavailable metaservers is not a test failure.

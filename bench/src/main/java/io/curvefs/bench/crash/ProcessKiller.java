@@ -17,8 +17,17 @@ import java.util.function.Supplier;
  * Kills and restarts processes of one role, mostly at crash points in the block life cycle,
  * preferring the points that have triggered least often. After each kill it runs fsck and verifies
  * files. Single-threaded.
+ *
+ * @param victims selects the process to kill with SIGKILL
  */
-final class ProcessKiller {
+record ProcessKiller(
+    CrashPoint.ProcessRole role,
+    List<? extends KillableProcess> processes,
+    Supplier<KillableProcess> victims,
+    BlockAccountingChecker checks,
+    ContentVerifier verifier,
+    CrashTestCounters findings,
+    Random random) {
   /** Percentage of kills done with SIGKILL at an arbitrary moment. */
   private static final int PERCENT_SIGKILL = 15;
 
@@ -30,38 +39,10 @@ final class ProcessKiller {
 
   private static final int POLL_MILLIS = 20;
 
-  private final CrashPoint.ProcessRole role;
-  private final List<? extends KillableProcess> processes;
-
-  /** Selects the process to kill with SIGKILL. */
-  private final Supplier<KillableProcess> victims;
-
-  private final BlockAccountingChecker checks;
-  private final ContentVerifier verifier;
-  private final CrashTestCounters findings;
-  private final Random random;
-
   /** Compares files with their expected contents. */
   @FunctionalInterface
   interface ContentVerifier {
     void run() throws IOException;
-  }
-
-  ProcessKiller(
-      CrashPoint.ProcessRole role,
-      List<? extends KillableProcess> processes,
-      Supplier<KillableProcess> victims,
-      BlockAccountingChecker checks,
-      ContentVerifier verifier,
-      CrashTestCounters findings,
-      Random random) {
-    this.role = role;
-    this.processes = processes;
-    this.victims = victims;
-    this.checks = checks;
-    this.verifier = verifier;
-    this.findings = findings;
-    this.random = random;
   }
 
   /**

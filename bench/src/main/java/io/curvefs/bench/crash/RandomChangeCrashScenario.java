@@ -49,22 +49,16 @@ final class RandomChangeCrashScenario {
     }
   }
 
-  /** Kills processes while files are being changed. */
-  interface KillTask {
-    /**
-     * Runs one killer thread's share.
-     *
-     * @param thread thread index, less than {@link CrashInjector#THREADS}
-     */
-    void run(int thread) throws IOException;
-  }
-
   void run(CrashInjector killers, int kills, int seconds) throws IOException {
     run(seconds, thread -> killers.run(thread, kills, KILL_PAUSE_MILLIS));
   }
 
-  /** Changes files until all kills are done, and for at least {@code seconds}. */
-  void run(int seconds, KillTask killTask) throws IOException {
+  /**
+   * Changes files until all kills are done, and for at least {@code seconds}.
+   *
+   * @param killTask runs on each of the {@link CrashInjector#THREADS} killer threads
+   */
+  void run(int seconds, ParallelRunner.WorkerTask killTask) throws IOException {
     long end = System.nanoTime() + seconds * 1_000_000_000L;
     AtomicInteger killing = new AtomicInteger(CrashInjector.THREADS);
     workers.run(

@@ -1,6 +1,7 @@
 package io.curvefs.bench.crash;
 
 import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.runtime.libc.Errno;
 import java.io.IOException;
 import java.nio.file.AtomicMoveNotSupportedException;
 import java.nio.file.DirectoryIteratorException;
@@ -102,7 +103,7 @@ final class RandomFileMutator {
       findings.changes.incrementAndGet();
     } catch (SystemCallException e) {
       // ENOSPC is expected: blocks reserved by killed mounts may not have been released yet.
-      if (e.errno() != SystemCallException.NO_SPACE) {
+      if (e.errno() != Errno.ENOSPC) {
         throw e;
       }
     }
@@ -234,7 +235,7 @@ final class RandomFileMutator {
       done = true;
       findings.punches.incrementAndGet();
     } catch (SystemCallException e) {
-      possible = e.errno() != SystemCallException.NOT_SUPPORTED;
+      possible = e.errno() != Errno.EOPNOTSUPP;
       if (possible) {
         throw e;
       }
@@ -328,18 +329,16 @@ final class RandomFileMutator {
         files.put(begun.to, moved);
       }
     }
-    String maybe =
-        currentOperation.startsWith("unlink ")
-            ? currentOperation.substring("unlink ".length())
-            : "";
-    String maybeNew =
-        currentOperation.startsWith("open ") ? currentOperation.substring("open ".length()) : "";
+
     for (String name : List.copyOf(files.keySet())) {
       if (names.contains(name)) {
         continue;
       }
       ExpectedFileContents model = files.remove(name);
-      if (!name.equals(maybe) && !(name.equals(maybeNew) && model.length() == 0)) {
+      boolean mayBeAbsent =
+          currentOperation.equals("unlink " + name)
+              || (currentOperation.equals("open " + name) && model.length() == 0);
+      if (!mayBeAbsent) {
         findings.wrongBytes(
             Math.max(1, model.length()), directory + "/" + name + ": lost in " + currentOperation);
       }

@@ -1,6 +1,7 @@
 package io.curvefs.bench.crash;
 
 import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,12 @@ import java.util.Random;
  * Measures the time and the Raft log entries needed to reclaim the space of a very large sparse
  * file after a truncate.
  */
-final class SparseTruncateScenario {
+record SparseTruncateScenario(
+    CrashTestOptions options,
+    CrashTestCluster cluster,
+    CrashTestMount mount,
+    BlockAccountingChecker checks,
+    CrashTestCounters findings) {
   private static final int WRITTEN_BYTES = 2 << 20;
   private static final long GIB = 1L << 30;
   private static final long POLL_MILLIS = 200;
@@ -22,25 +28,6 @@ final class SparseTruncateScenario {
    * need.
    */
   private static final Duration RECLAIM_TIMEOUT = Duration.ofMinutes(3);
-
-  private final CrashTestOptions options;
-  private final CrashTestCluster cluster;
-  private final CrashTestMount mount;
-  private final BlockAccountingChecker checks;
-  private final CrashTestCounters findings;
-
-  SparseTruncateScenario(
-      CrashTestOptions options,
-      CrashTestCluster cluster,
-      CrashTestMount mount,
-      BlockAccountingChecker checks,
-      CrashTestCounters findings) {
-    this.options = options;
-    this.cluster = cluster;
-    this.mount = mount;
-    this.checks = checks;
-    this.findings = findings;
-  }
 
   /**
    * Measurements of one truncate.
@@ -107,7 +94,7 @@ final class SparseTruncateScenario {
           return;
         }
       } catch (SystemCallException e) {
-        if (e.errno() != SystemCallException.NO_SPACE) {
+        if (e.errno() != Errno.ENOSPC) {
           throw e;
         }
       }

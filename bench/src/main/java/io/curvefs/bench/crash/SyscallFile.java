@@ -2,9 +2,9 @@ package io.curvefs.bench.crash;
 
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.Arrays;
 
 /** An open file whose operations report the errno on failure. Not thread-safe. */
 final class SyscallFile implements AutoCloseable {
@@ -42,17 +42,15 @@ final class SyscallFile implements AutoCloseable {
   }
 
   byte[] readAll() throws IOException {
-    byte[] all = new byte[0];
+    ByteArrayOutputStream all = new ByteArrayOutputStream();
     byte[] piece = new byte[PIECE_BYTES];
     while (true) {
       int count =
-          (int) checked("read", LibC.INSTANCE.pread(descriptor, piece, piece.length, all.length));
+          (int) checked("read", LibC.INSTANCE.pread(descriptor, piece, piece.length, all.size()));
       if (count == 0) {
-        return all;
+        return all.toByteArray();
       }
-      int before = all.length;
-      all = Arrays.copyOf(all, before + count);
-      System.arraycopy(piece, 0, all, before, count);
+      all.write(piece, 0, count);
     }
   }
 

@@ -6,9 +6,6 @@ import java.io.IOException;
 final class SystemCallException extends IOException {
   private static final long serialVersionUID = 1;
 
-  static final int NO_SPACE = 28;
-  static final int NOT_SUPPORTED = 95;
-
   private final int errno;
 
   SystemCallException(String call, int errno) {

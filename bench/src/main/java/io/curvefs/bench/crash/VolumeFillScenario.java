@@ -5,6 +5,7 @@ import static io.curvefs.cli.bench.BenchDataGenerator.PIECE_BYTES;
 import io.curvefs.cli.bench.BenchDataGenerator;
 import io.curvefs.cli.bench.ParallelRunner;
 import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.runtime.libc.Errno;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -219,7 +220,7 @@ final class VolumeFillScenario {
           try {
             written += out.write(bytes, written);
           } catch (SystemCallException e) {
-            if (e.errno() != SystemCallException.NO_SPACE) {
+            if (e.errno() != Errno.ENOSPC) {
               throw e;
             }
             full = true;

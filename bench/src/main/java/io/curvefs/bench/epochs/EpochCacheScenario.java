@@ -1,26 +1,25 @@
 package io.curvefs.bench.epochs;
 
+import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
 /** The tier that serves an epoch's reads, and the baseline that it is compared with. */
 enum EpochCacheScenario {
-  COLD("cold", "cold: nothing cached", null, ""),
-  S3_ALONE("s3_alone", "the S3 client alone", null, ""),
-  WARMUP_AHEAD("warmup_ahead", "cold, a warmup runs ahead", S3_ALONE, "ratio"),
-  SECOND_HOST("second_host", "second host's first: memcached", COLD, "speedup"),
-  LOCAL_DISK("local_disk", "local directory: disk", null, ""),
-  WARM_DISK("warm_disk", "warm: disk cache", LOCAL_DISK, "ratio"),
-  LOCAL_PAGE_CACHE("local_page_cache", "local directory: page cache", null, ""),
-  WARM_PAGE_CACHE("warm_page_cache", "warm: page cache", LOCAL_PAGE_CACHE, "ratio");
+  COLD("cold: nothing cached", null, ""),
+  S3_ALONE("the S3 client alone", null, ""),
+  WARMUP_AHEAD("cold, a warmup runs ahead", S3_ALONE, "ratio"),
+  SECOND_HOST("second host's first: memcached", COLD, "speedup"),
+  LOCAL_DISK("local directory: disk", null, ""),
+  WARM_DISK("warm: disk cache", LOCAL_DISK, "ratio"),
+  LOCAL_PAGE_CACHE("local directory: page cache", null, ""),
+  WARM_PAGE_CACHE("warm: page cache", LOCAL_PAGE_CACHE, "ratio");
 
-  private final String key;
   private final String title;
   private final @Nullable EpochCacheScenario baseline;
   private final String ratioName;
 
-  EpochCacheScenario(
-      String key, String title, @Nullable EpochCacheScenario baseline, String ratioName) {
-    this.key = key;
+  EpochCacheScenario(String title, @Nullable EpochCacheScenario baseline, String ratioName) {
+
     this.title = title;
     this.baseline = baseline;
     this.ratioName = ratioName;
@@ -28,7 +27,7 @@ enum EpochCacheScenario {
 
   /** Returns the name used in JSON keys. */
   String key() {
-    return key;
+    return name().toLowerCase(Locale.ROOT);
   }
 
   /** Returns the human-readable name. */
@@ -43,6 +42,6 @@ enum EpochCacheScenario {
 
   /** Returns the JSON key of the ratio to the baseline. */
   String ratioKey() {
-    return key + "_" + ratioName;
+    return key() + "_" + ratioName;
   }
 }

@@ -96,10 +96,7 @@ public final class EpochsBenchmark {
    */
   private Map<String, Long> writeAll() throws IOException {
     SimulatedHost writer = cluster.mount("writer", "");
-    TrainingDataset few = jitWarmupDataset();
-    try (TrainingDatasetFiles copy =
-        new TrainingDatasetFiles(
-            few, writer.root().resolve(JIT_WARMUP_DIRECTORY), options.readers())) {
+    try (TrainingDatasetFiles copy = jitWarmupFiles(writer)) {
       copy.write();
     }
     Map<String, Long> objects = S3BaselineReader.listBlocks(cluster.objects());
@@ -114,8 +111,10 @@ public final class EpochsBenchmark {
     return new ReaderHost(host, copy(host.root().resolve(DIRECTORY)));
   }
 
-  private TrainingDataset jitWarmupDataset() {
-    return new TrainingDataset(options.seed() + 1, options.jitWarmupShape());
+  private TrainingDatasetFiles jitWarmupFiles(SimulatedHost host) {
+    TrainingDataset few = new TrainingDataset(options.seed() + 1, options.jitWarmupShape());
+    return new TrainingDatasetFiles(
+        few, host.root().resolve(JIT_WARMUP_DIRECTORY), options.readers());
   }
 
   private TrainingDatasetFiles copy(Path directory) {
@@ -132,10 +131,7 @@ public final class EpochsBenchmark {
 
   /** Reads a small dataset until all processes are JIT-compiled and connected. Not measured. */
   private void warmUpJit(SimulatedHost host) throws IOException {
-    TrainingDataset few = jitWarmupDataset();
-    try (TrainingDatasetFiles copy =
-        new TrainingDatasetFiles(
-            few, host.root().resolve(JIT_WARMUP_DIRECTORY), options.readers())) {
+    try (TrainingDatasetFiles copy = jitWarmupFiles(host)) {
       for (int i = 0; i < options.jitWarmupRounds(); i++) {
         host.makeCold(); // except for memcached, which holds all data after the first round
         copy.read(nextShuffleSeed());
