@@ -49,7 +49,7 @@ class ClosedRaftPortTest {
             address,
             address,
             new RaftAddresses(),
-            new RaftPeerAuthenticator(closure::get, serverTls::get),
+            new RaftPeerAuthenticator(closure::get, serverTls::get, serverTls::get),
             "test",
             directory,
             resources,
@@ -92,7 +92,7 @@ class ClosedRaftPortTest {
     RpcClient client = new AddressedRpcFactory().createRpcClient(null);
     client.init(
         new AddressedRpcFactory.AddressedNodeOptions(
-            new RaftAddresses(), new RaftPeerAuthenticator(() -> own, () -> tls)));
+            new RaftAddresses(), new RaftPeerAuthenticator(() -> own, () -> tls, () -> tls)));
     clients.add(client);
     return client;
   }

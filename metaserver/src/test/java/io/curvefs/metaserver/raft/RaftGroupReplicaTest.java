@@ -7,11 +7,11 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
-import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -100,7 +100,7 @@ class RaftGroupReplicaTest {
               address,
               listen,
               addresses,
-              RaftPeerAuthenticator.OPEN,
+              RaftHosts.NO_AUTH,
               "test",
               logs,
               resources,

@@ -4,6 +4,8 @@ import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.proto.Closure;
+import io.curvefs.runtime.auth.TlsContext;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import java.io.IOException;
@@ -12,6 +14,11 @@ import java.util.function.Consumer;
 
 /** Hosts of raft groups that listen where their names say, as all others do. */
 public final class RaftHosts {
+  /** For a cluster that never enables authentication. */
+  public static final RaftPeerAuthenticator NO_AUTH =
+      new RaftPeerAuthenticator(
+          () -> Closure.CLOSURE_OPEN, TlsContext::withoutKey, TlsContext::withoutKey);
+
   private RaftHosts() {}
 
   public static RaftHost start(
@@ -23,14 +30,6 @@ public final class RaftHosts {
       Consumer<String> fatal)
       throws IOException {
     return new RaftHost(
-        address,
-        address,
-        new RaftAddresses(),
-        RaftPeerAuthenticator.OPEN,
-        cluster,
-        logs,
-        resources,
-        settings,
-        fatal);
+        address, address, new RaftAddresses(), NO_AUTH, cluster, logs, resources, settings, fatal);
   }
 }

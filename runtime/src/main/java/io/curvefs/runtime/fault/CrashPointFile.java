@@ -12,16 +12,7 @@ import java.util.Optional;
  * that it reaches. It renames the file before halting, so a concurrent disarm either takes effect
  * in time or detects the crash. Thread-safe.
  */
-public final class CrashPointFile implements CrashPoint.CrashTrigger {
-  private final Path file;
-
-  public CrashPointFile(Path file) {
-    this.file = file;
-  }
-
-  public Path file() {
-    return file;
-  }
+public record CrashPointFile(Path file) implements CrashPoint.CrashTrigger {
 
   private Path withSuffix(String ending) {
     return file.resolveSibling(file.getFileName() + "." + ending);

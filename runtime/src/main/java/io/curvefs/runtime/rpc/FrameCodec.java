@@ -1,6 +1,5 @@
 package io.curvefs.runtime.rpc;
 
-import io.curvefs.proto.RefusalMessage;
 import io.curvefs.runtime.rpc.RpcFrame.MethodAuthorizer;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
@@ -42,7 +41,7 @@ final class FrameCodec extends ChannelDuplexHandler {
   public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
     ByteBuf in = (ByteBuf) message;
     try {
-      context.fireChannelRead(RpcFrame.decode(in, RefusalMessage.parser(), authorizer));
+      context.fireChannelRead(RpcFrame.decode(in, authorizer));
     } finally {
       in.release();
     }

@@ -31,14 +31,6 @@ import org.jspecify.annotations.Nullable;
  */
 public record RaftPeerAuthenticator(
     Supplier<Closure> closure, Supplier<TlsContext> inbound, Supplier<TlsContext> outbound) {
-  /** For a cluster that never enables authentication. */
-  public static final RaftPeerAuthenticator OPEN =
-      new RaftPeerAuthenticator(() -> Closure.CLOSURE_OPEN, TlsContext::withoutKey);
-
-  /** Uses the same TLS context in both directions. */
-  public RaftPeerAuthenticator(Supplier<Closure> closure, Supplier<TlsContext> tls) {
-    this(closure, tls, tls);
-  }
 
   /** Returns the first pipeline handlers of an inbound connection. */
   public List<ChannelHandler> inboundHandlers() {

@@ -131,16 +131,12 @@ final class RpcConnection {
     if (closed) {
       throw new IllegalStateException("closed");
     }
-    CompletableFuture<Channel> current = connecting;
-    boolean usable =
-        current != null
-            && (!current.isDone()
-                || (!current.isCompletedExceptionally() && isUsable(current.join())));
-    if (current == null || !usable) {
-      current = connect();
-      connecting = current;
+    if (connecting == null
+        || (connecting.isDone()
+            && (connecting.isCompletedExceptionally() || !isUsable(connecting.join())))) {
+      connecting = connect();
     }
-    return current;
+    return connecting;
   }
 
   /**

@@ -6,6 +6,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.RefusalMessage;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
@@ -77,8 +78,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
    * Decodes a frame whose length field has been stripped. If its method is not authorized, returns
    * an error frame whose body is the reason.
    */
-  static RpcFrame decode(
-      ByteBuf in, Parser<? extends MessageLite> errorParser, MethodAuthorizer authorizer)
+  static RpcFrame decode(ByteBuf in, MethodAuthorizer authorizer)
       throws InvalidProtocolBufferException {
     long id = in.readLong();
     Kind kind = Kind.ofNumber(in.readByte());
@@ -93,7 +93,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
         switch (kind) {
           case REQUEST -> method.requestParser();
           case REPLY -> method.replyParser();
-          case REFUSAL -> errorParser;
+          case REFUSAL -> RefusalMessage.parser();
         };
     MessageLite body = parser.parseFrom(CodedInputStream.newInstance(in.nioBuffer()));
     return new RpcFrame(id, kind, method, timeoutMillis, body);
