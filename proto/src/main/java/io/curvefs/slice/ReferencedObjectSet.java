@@ -86,14 +86,9 @@ public final class ReferencedObjectSet {
     return all;
   }
 
-  /** Visits one object. */
   @FunctionalInterface
   public interface BlockConsumer {
-    /**
-     * Receives one block.
-     *
-     * @param length the block's length in bytes
-     */
+    /** Receives one block, with its length in bytes. */
     void accept(long slice, int block, int length);
   }
 

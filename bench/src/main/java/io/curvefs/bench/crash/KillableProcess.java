@@ -5,7 +5,6 @@ import java.io.IOException;
 
 /** A process that the crash test kills and restarts. A single thread does both. */
 interface KillableProcess {
-  /** Returns the human-readable name. */
   String name();
 
   /** Returns the file that arms crash points in the process. */

@@ -45,11 +45,7 @@ record ProcessKiller(
     void run() throws IOException;
   }
 
-  /**
-   * Performs {@code kills} kills.
-   *
-   * @param pauseMillis maximum pause between kills
-   */
+  /** Pauses for up to {@code pauseMillis} before each kill. */
   void run(int kills, int pauseMillis) throws IOException {
     for (int left = kills; left > 0; ) {
       ChildProcesses.pause(random.nextInt(pauseMillis));

@@ -48,8 +48,6 @@ final class RandomFileMutator {
   private record PendingRename(String from, String to) {}
 
   /**
-   * Creates a mutator.
-   *
    * @param mounts the mounts, of which one is picked at random for each operation
    */
   RandomFileMutator(

@@ -33,8 +33,6 @@ public final class VolumeCrashTest {
   private final CrashTestCounters findings;
 
   /**
-   * Creates the test.
-   *
    * @param installation an installation with no processes started yet; the caller retains ownership
    */
   public VolumeCrashTest(CrashTestOptions options, LocalInstallation installation) {

@@ -30,7 +30,6 @@ enum EpochCacheScenario {
     return name().toLowerCase(Locale.ROOT);
   }
 
-  /** Returns the human-readable name. */
   String title() {
     return title;
   }

@@ -16,7 +16,6 @@ record EpochResult(double seconds, int reads, long bytes, long s3Gets, long wron
     return reads / seconds;
   }
 
-  /** Returns a copy with the given number of S3 GET requests. */
   EpochResult withS3Gets(long gets) {
     return new EpochResult(seconds, reads, bytes, gets, wrongBytes);
   }

@@ -44,8 +44,6 @@ public final class EpochsBenchmark {
   private long epoch;
 
   /**
-   * Creates the benchmark.
-   *
    * @param installation an installation with no processes started yet; the caller retains ownership
    */
   public EpochsBenchmark(EpochsBenchmarkOptions options, LocalInstallation installation)

@@ -32,11 +32,7 @@ public final class EpochsBenchmarkReport {
         .add(pass);
   }
 
-  /**
-   * Records the total duration.
-   *
-   * @param newSeconds duration of the whole benchmark
-   */
+  /** Records the duration of the whole benchmark. */
   void end(double newSeconds) {
     seconds = newSeconds;
   }
@@ -117,7 +113,7 @@ public final class EpochsBenchmarkReport {
           source.title(),
           "%.0f".formatted(readsPerSecond(rounds)),
           "%.1f".formatted(bytesPerSecond(rounds) / (1 << 20)),
-          Long.toString(s3Gets(rounds)),
+          s3Gets(rounds),
           ratio.isPresent() ? "%.2f".formatted(ratio.getAsDouble()) : "",
           other == null ? "" : other.title());
     }

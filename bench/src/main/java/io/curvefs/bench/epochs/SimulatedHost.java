@@ -25,12 +25,7 @@ final class SimulatedHost implements AutoCloseable {
   private final MountControlClient mount;
   private final MountResourceSampler probe;
 
-  /**
-   * Attaches to a running mount.
-   *
-   * @param root the mount point
-   * @param cache the mount's cache directory
-   */
+  /** Attaches to the running mount with this mount point and cache directory. */
   SimulatedHost(LocalInstallation installation, Path root, Path cache) throws IOException {
     this.root = root;
     this.cache = cache;

@@ -44,7 +44,6 @@ public final class BackupCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
-  /** Summary of a written backup. */
   private record BackupSummary(BackupHeader header, long rows, long bytes, long heldMillis) {}
 
   @Override

@@ -79,7 +79,6 @@ public final class MetadataSnapshot implements AutoCloseable {
   /** The read position in one group's snapshot. */
   private record SnapshotReadCursor(int group, HostPort server, ByteString after) {}
 
-  /** Consumes a batch of rows of one group. */
   @FunctionalInterface
   public interface RowConsumer {
     void take(int group, List<BackupRow> rows) throws IOException;

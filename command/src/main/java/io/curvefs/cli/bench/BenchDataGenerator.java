@@ -24,8 +24,6 @@ public final class BenchDataGenerator {
   private final ByteBuffer buffer;
 
   /**
-   * Creates a generator.
-   *
    * @param pieceBytes maximum bytes requested at once
    */
   public BenchDataGenerator(long seed, int pieceBytes) {

@@ -146,9 +146,9 @@ public record BenchReport(
       table.row(
           series.title(),
           "%.2f s".formatted(cost.cpuSeconds()),
-          Long.toString(cost.requests().s3("PUT")),
-          Long.toString(cost.requests().s3("GET")),
-          Long.toString(cost.requests().metadataTotal()),
+          cost.requests().s3("PUT"),
+          cost.requests().s3("GET"),
+          cost.requests().metadataTotal(),
           cost.requests().metadataText());
     }
     return table;

@@ -23,11 +23,7 @@ public record MountRequestCounts(
 
   public static final MountRequestCounts NONE = new MountRequestCounts(Map.of(), Map.of(), 0, 0);
 
-  /**
-   * Extracts the counts from a mount's metrics.
-   *
-   * @param statistics the metrics reported by the mount
-   */
+  /** Extracts the counts from a mount's metrics. */
   static MountRequestCounts of(Map<String, Double> statistics) {
     return new MountRequestCounts(
         matching(S3, statistics),

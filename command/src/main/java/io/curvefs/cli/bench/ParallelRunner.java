@@ -72,7 +72,6 @@ public final class ParallelRunner implements AutoCloseable {
     }
   }
 
-  /** Processes one item on a worker thread. */
   @FunctionalInterface
   public interface ItemProcessor<T> {
     void run(int worker, T item) throws IOException;

@@ -23,7 +23,6 @@ record CacheClusterEditor(AdminClient client, String name) {
     CacheMembers apply(CacheMembers current) throws IOException;
   }
 
-  /** The result of an edit. */
   record Change(CacheMembers before, CacheMembers after) {}
 
   /** All registered clusters. */

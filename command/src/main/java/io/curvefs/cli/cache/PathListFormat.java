@@ -29,11 +29,7 @@ import java.util.regex.Pattern;
 record PathListFormat(Charset in, Charset out, boolean hasMark, boolean hasReturns) {
   private static final Pattern PLAIN_END = Pattern.compile("[^\\r]\\n");
 
-  /**
-   * Detects the format.
-   *
-   * @param beginning the first bytes of the list
-   */
+  /** Detects the format from the first bytes of a list. */
   static PathListFormat of(byte[] beginning) {
     boolean isWide = !TextFileDecoder.encoding(beginning).equals(UTF_8);
     Charset in = isWide ? TextFileDecoder.encoding(beginning) : ISO_8859_1;

@@ -27,11 +27,7 @@ final class RereadableList implements AutoCloseable {
     this.channel = channel;
   }
 
-  /**
-   * Opens a list.
-   *
-   * @param list a file, or {@code -} for standard input
-   */
+  /** Opens a file, or standard input for {@code -}. */
   static RereadableList open(String list) throws IOException {
     if (list.equals(STANDARD_INPUT)) {
       return spooled(System.in::transferTo);

@@ -77,7 +77,6 @@ public final class WarmupCommand {
     return found.get(0);
   }
 
-  /** A query to one mount. */
   @FunctionalInterface
   interface MountQuery<T> {
     T query(WarmupControlClient mount) throws IOException;

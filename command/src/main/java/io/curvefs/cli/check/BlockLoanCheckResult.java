@@ -17,11 +17,7 @@ import java.util.Optional;
  * @param problems descriptions of the inconsistencies
  */
 public record BlockLoanCheckResult(long lent, long inTransit, List<String> problems) {
-  /**
-   * Compares the records of all lenders and borrowers.
-   *
-   * @param checks the check result of each Raft group
-   */
+  /** Compares the records of all lenders and borrowers, given the result of each Raft group. */
   public static BlockLoanCheckResult of(Map<Integer, SpaceCheck> checks) {
     long lent = 0;
     long onTheWay = 0;

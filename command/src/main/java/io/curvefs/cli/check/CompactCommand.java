@@ -146,17 +146,17 @@ public final class CompactCommand extends PathArgumentCommand {
           work.files(),
           rewritten,
           dryRun ? "would be" : "were",
-          ByteSize.text((double) work.copiedBytes()),
+          ByteSize.text(work.copiedBytes()),
           work.before().objects(),
-          ByteSize.text((double) work.before().bytes()),
+          ByteSize.text(work.before().bytes()),
           dryRun ? "would become" : "became",
           work.after().objects(),
-          ByteSize.text((double) work.after().bytes()));
+          ByteSize.text(work.after().bytes()));
     }
     if (work.materializedBytes() > 0) {
       System.out.printf(
           "%s of imported data %s copied into the file system's bucket%n",
-          ByteSize.text((double) work.materializedBytes()), dryRun ? "would be" : "was");
+          ByteSize.text(work.materializedBytes()), dryRun ? "would be" : "was");
     }
     printChunkCount(
         work.chunks(TreeChunkCompactor.ChunkOutcome.SHARED),

@@ -58,7 +58,6 @@ public record FsckReport(
         .toList();
   }
 
-  /** Returns the report as JSON. */
   JsonObject toJson() {
     return new JsonObject()
         .with("file_system", fileSystem)

@@ -194,7 +194,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
       if (count.objects() > 0
           || fate == LeakedObjectSweep.ObjectDisposition.USED
           || fate == LeakedObjectSweep.ObjectDisposition.LEAKED) {
-        table.row(count.objects(), ByteSize.text((double) count.bytes()), meaning(fate));
+        table.row(count.objects(), ByteSize.text(count.bytes()), meaning(fate));
       }
     }
     if (sweep.foreign() > 0) {

@@ -95,7 +95,6 @@ public record GroupSpaceCheckResult(
     return assigned - (held - stray);
   }
 
-  /** Returns the result as JSON. */
   JsonObject toJson() {
     return new JsonObject()
         .with("raft_group", group)

@@ -47,7 +47,6 @@ public final class ObjectIntegrityCheck {
   /** A clone is rolled back within this time if its source lost its objects concurrently. */
   private static final Duration CLONE_ROLLBACK_TIME = Duration.ofSeconds(1);
 
-  /** The kind of damage to an object. */
   public enum DamageKind {
     MISSING,
     /** Its length differs from the one in its key. */
@@ -134,8 +133,6 @@ public final class ObjectIntegrityCheck {
   private boolean hasImports;
 
   /**
-   * Creates a check.
-   *
    * @param readsBytes whether to read the objects and verify their checksums
    */
   public ObjectIntegrityCheck(

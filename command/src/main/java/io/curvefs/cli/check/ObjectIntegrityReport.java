@@ -68,7 +68,6 @@ record ObjectIntegrityReport(
         .collect(Collectors.groupingBy(damage -> damage.file().value()));
   }
 
-  /** Returns the JSON output. */
   JsonObject toJson() {
     Map<Long, List<ObjectIntegrityCheck.DamagedObject>> damages = byFile();
     JsonObject described =
@@ -125,10 +124,7 @@ record ObjectIntegrityReport(
     imports.printFindings();
     System.out.printf(
         "%d files need %d objects of %s%s%n",
-        findings.files(),
-        findings.objects(),
-        ByteSize.text((double) findings.bytes()),
-        imports.totals());
+        findings.files(), findings.objects(), ByteSize.text(findings.bytes()), imports.totals());
     if (isConsistent()) {
       System.out.printf(
           "'%s' is consistent: every object exists, %s%n",

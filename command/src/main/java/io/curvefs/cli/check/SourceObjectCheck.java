@@ -80,8 +80,6 @@ final class SourceObjectCheck {
   private long stale;
 
   /**
-   * Creates a check.
-   *
    * @param readsAll whether to send a GET for every object, instead of relying on listings
    */
   SourceObjectCheck(

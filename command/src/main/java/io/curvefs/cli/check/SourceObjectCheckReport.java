@@ -141,7 +141,7 @@ record SourceObjectCheckReport(
     return findings.objects() == 0
         ? ""
         : ", and %s in %d imported objects"
-            .formatted(ByteSize.text((double) findings.bytes()), findings.objects());
+            .formatted(ByteSize.text(findings.bytes()), findings.objects());
   }
 
   private static String problem(StaleFile stale) {

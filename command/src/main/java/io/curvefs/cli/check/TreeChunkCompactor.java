@@ -63,7 +63,6 @@ public final class TreeChunkCompactor {
 
   private static final long COUNTER_MAX = 0xFFFF_FFFFL;
 
-  /** The outcome for a chunk. */
   public enum ChunkOutcome {
     /** Already compact. */
     COMPACT,
@@ -130,8 +129,6 @@ public final class TreeChunkCompactor {
   private long total;
 
   /**
-   * Creates a compaction.
-   *
    * @param namespace a client with a session; null for a dry run
    */
   public TreeChunkCompactor(
@@ -182,11 +179,7 @@ public final class TreeChunkCompactor {
     return Collections.unmodifiableList(failures);
   }
 
-  /**
-   * Compacts a tree.
-   *
-   * @param top a directory or a single file
-   */
+  /** Compacts a directory tree or a single file. */
   public void run(Inode top) throws IOException {
     try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
       ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line =

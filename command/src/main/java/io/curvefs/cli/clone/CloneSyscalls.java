@@ -126,7 +126,7 @@ final class CloneSyscalls {
   }
 
   private static byte[] cString(Path path) {
-    return cString(FileNameCodec.of(path));
+    return FileNameCodec.cString(path);
   }
 
   private static byte[] cString(String text) {

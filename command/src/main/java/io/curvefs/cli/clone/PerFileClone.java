@@ -121,7 +121,6 @@ public final class PerFileClone {
           new TreeCloner.CloneListener() {
             @Override
             public void progressed(CloneTotals soFar) {
-
               if (bar.isShown()) {
                 bar.show(soFar.entries(), soFar.size());
               } else {

@@ -46,11 +46,7 @@ public final class ClientsCommand extends MetaServerRequestCommand {
     return name;
   }
 
-  /**
-   * Fetches the list of clients.
-   *
-   * @param fileSystem a file system's name; empty for all
-   */
+  /** Lists the clients of the named file system, or of all for an empty name. */
   static CoordinateReply listClients(AdminClient client, String fileSystem) throws IOException {
     return client.callCoordinatorIfSupported(
         CoordinateRequest.newBuilder()

@@ -77,11 +77,6 @@ final class ClusterHealthReport {
   /** Servers that an earlier line already advises starting. */
   private final Set<MetaserverStatus> named = new HashSet<>();
 
-  /**
-   * Evaluates the cluster's status.
-   *
-   * @param now the current time, for computing elapsed times
-   */
   ClusterHealthReport(ReportedClusterStatus view, Instant now) {
     this.view = view;
     if (view.problem() != null) {

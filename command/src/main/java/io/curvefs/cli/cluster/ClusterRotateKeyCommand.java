@@ -42,7 +42,6 @@ import picocli.CommandLine.Option;
           + " interrupted, run the command again."
     })
 final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
-
   private static final String UPGRADE = "upgrade all of them";
   private static final String ALL_UP =
       "all metaservers must be up, and accept this user's token as an admin token";

@@ -63,7 +63,6 @@ record ReportedClusterStatus(
    * @param isolated whether all Raft connections to it, or all from it, fail
    */
   record PeerConnectivity(Set<Integer> leaderless, Set<Integer> unreachable, boolean isolated) {
-
     PeerConnectivity {
       leaderless = Set.copyOf(leaderless);
       unreachable = Set.copyOf(unreachable);

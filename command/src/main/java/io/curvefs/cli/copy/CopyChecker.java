@@ -65,8 +65,6 @@ final class CopyChecker {
   private Path directory;
 
   /**
-   * Creates a checker.
-   *
    * @param destination a real path
    * @param comparesOwners false for a user who cannot preserve owners, nor then the setuid and
    *     setgid bits

@@ -103,7 +103,7 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
     System.out.printf(
         "copied %d files (%s), %d directories and %d links or special files in %.1f s%s%s%n",
         count(CopyJob.FILES),
-        ByteSize.text((double) count(CopyJob.BYTES)),
+        ByteSize.text(count(CopyJob.BYTES)),
         count(CopyJob.DIRECTORIES),
         count(CopyJob.OTHERS),
         seconds(),

@@ -48,8 +48,7 @@ final class LocalFileReader implements AutoCloseable {
 
   /** Returns whether the file has holes, which {@link #read} then skips. Call it first. */
   boolean skipHoles() {
-    seeker =
-        LibC.INSTANCE.open(FileNameCodec.bytes(FileNameCodec.of(path) + "\0"), LibC.O_CLOEXEC, 0);
+    seeker = LibC.INSTANCE.open(FileNameCodec.cString(path), LibC.O_CLOEXEC, 0);
     long hole = seeker < 0 ? -1 : LibC.INSTANCE.lseek(seeker, 0, SEEK_HOLE);
     dataEnd = hole < 0 ? dataEnd : Math.min(hole, dataEnd);
     return dataEnd < inode.getLength();

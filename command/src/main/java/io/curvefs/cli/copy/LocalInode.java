@@ -54,8 +54,7 @@ record LocalInode(Object key, Inode inode) {
   /** A {@link Path} would lose repeated and trailing slashes. */
   private static ByteString readLink(Path path) throws IOException {
     byte[] target = new byte[CopyRules.PATH_BYTES_MAX + 1];
-    byte[] name = FileNameCodec.bytes(FileNameCodec.of(path) + "\0");
-    long length = LibC.INSTANCE.readlink(name, target, target.length);
+    long length = LibC.INSTANCE.readlink(FileNameCodec.cString(path), target, target.length);
     if (length < 0) {
       throw new IOException(Errno.text(Errno.last()));
     }

@@ -76,7 +76,6 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       description = "Print the report as JSON; to standard error if FILE is '-'.")
   private boolean json;
 
-  /** Summary of a written dump. */
   private record DumpSummary(
       DumpHeader header, DumpTotals totals, long trashedInodes, Duration writePause) {}
 
@@ -236,7 +235,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
         .formatted(
             totals.directories(),
             totals.files(),
-            ByteSize.text((double) totals.lengthBytes()),
+            ByteSize.text(totals.lengthBytes()),
             totals.inodes() - totals.directories() - totals.files());
   }
 

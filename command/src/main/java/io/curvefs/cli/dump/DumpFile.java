@@ -13,7 +13,6 @@ import java.util.function.LongConsumer;
  */
 public record DumpFile(
     String source, Path file, DumpHeader header, DumpTotals totals, DumpObjectReferences objects) {
-  /** Receives each entry of a dump. */
   @FunctionalInterface
   public interface EntryConsumer {
     void accept(DumpEntry entry) throws IOException;

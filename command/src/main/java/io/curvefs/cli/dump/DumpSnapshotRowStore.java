@@ -43,8 +43,6 @@ final class DumpSnapshotRowStore implements AutoCloseable {
   private long trashedInodes;
 
   /**
-   * Creates the temporary store.
-   *
    * @param directory an empty directory
    */
   DumpSnapshotRowStore(int id, Path directory) throws IOException {

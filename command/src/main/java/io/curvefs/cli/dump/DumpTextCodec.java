@@ -76,7 +76,7 @@ final class DumpTextCodec {
 
   /** Converts bytes to text as {@link FileNameCodec} does. */
   static String of(ByteString bytes) {
-    return bytes.isValidUtf8() ? bytes.toStringUtf8() : FileNameCodec.of(bytes.toByteArray());
+    return bytes.isValidUtf8() ? bytes.toStringUtf8() : FileNameCodec.of(bytes);
   }
 
   static ByteString bytes(String text) {

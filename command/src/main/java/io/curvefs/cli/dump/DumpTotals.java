@@ -27,11 +27,7 @@ public record DumpTotals(
     private long files;
     private long lengthBytes;
 
-    /**
-     * Adds a line to the digest.
-     *
-     * @param line the text without its terminator
-     */
+    /** Adds a line, given without its terminator, to the digest. */
     void add(String line) {
       digest.update(line.getBytes(StandardCharsets.UTF_8));
       digest.update((byte) '\n');

@@ -294,7 +294,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           if (incompleteFiles.size() < INCOMPLETE_FILES_LISTED_MAX
               && entry instanceof DumpEntry.ExtentsEntry extents
               && needed.lacks(extents)) {
-            incompleteFiles.add(FileNameCodec.of(entry.path().toByteArray()));
+            incompleteFiles.add(FileNameCodec.of(entry.path()));
           }
         },
         lines -> {});

@@ -71,7 +71,7 @@ final class TreeDumper {
       throw new IOException(
           ("%s refers to inode %d, which does not exist on any metaserver: 'curvefs backup'"
                   + " saves the metadata as it is")
-              .formatted(FileNameCodec.of(path.toByteArray()), id));
+              .formatted(FileNameCodec.of(path), id));
     }
     return inode;
   }

@@ -63,7 +63,6 @@ public sealed interface TokenSource {
         : new TextSource(text, "$" + VARIABLE);
   }
 
-  /** Tokens read from a file. */
   record FileSource(Path file) implements TokenSource {
     /** Enough for several thousand tokens. */
     private static final int BYTES_MAX = 1 << 20;
@@ -94,7 +93,6 @@ public sealed interface TokenSource {
     }
   }
 
-  /** Tokens parsed from a string. */
   record TextSource(String text, String location) implements TokenSource {
     @Override
     public List<AccessToken> read() throws IOException {

@@ -13,7 +13,6 @@ import java.util.Optional;
  * in time or detects the crash. Thread-safe.
  */
 public record CrashPointFile(Path file) implements CrashPoint.CrashTrigger {
-
   private Path withSuffix(String ending) {
     return file.resolveSibling(file.getFileName() + "." + ending);
   }

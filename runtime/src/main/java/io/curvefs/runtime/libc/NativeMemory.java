@@ -42,32 +42,26 @@ public final class NativeMemory {
     return IO.getByte(address);
   }
 
-  /** Reads a 16-bit number. */
   public static short getShort(long address) {
     return IO.getShort(address);
   }
 
-  /** Reads a 32-bit number. */
   public static int getInt(long address) {
     return IO.getInt(address);
   }
 
-  /** Reads a 64-bit number. */
   public static long getLong(long address) {
     return IO.getLong(address);
   }
 
-  /** Writes a 16-bit number. */
   public static void putShort(long address, short value) {
     IO.putShort(address, value);
   }
 
-  /** Writes a 32-bit number. */
   public static void putInt(long address, int value) {
     IO.putInt(address, value);
   }
 
-  /** Writes a 64-bit number. */
   public static void putLong(long address, long value) {
     IO.putLong(address, value);
   }

@@ -27,7 +27,6 @@ public final class ProcessLabels {
     register(registry, "file_system", fileSystem, "mount_point", mountPoint);
   }
 
-  /** Labels a registry as belonging to a metaserver. */
   public static void registerServer(MeterRegistry registry, int id) {
     register(registry, "server_id", Integer.toString(id));
   }

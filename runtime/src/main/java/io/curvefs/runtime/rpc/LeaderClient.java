@@ -40,8 +40,6 @@ public final class LeaderClient {
   private final Map<RaftGroupId, HostPort> leaders = new ConcurrentHashMap<>();
 
   /**
-   * Creates a client.
-   *
    * @param members returns the currently known addresses of a group's servers; may return an empty
    *     list
    * @param timer schedules retries; runs only short tasks

@@ -31,7 +31,6 @@ import org.jspecify.annotations.Nullable;
  */
 public record RaftPeerAuthenticator(
     Supplier<Closure> closure, Supplier<TlsContext> inbound, Supplier<TlsContext> outbound) {
-
   /** Returns the first pipeline handlers of an inbound connection. */
   public List<ChannelHandler> inboundHandlers() {
     TlsEnforcer enforcer = new TlsEnforcer(Closure.CLOSURE_CLOSED, inbound);
