@@ -261,10 +261,9 @@ public final class LeakedObjectSweep {
           page.getSlicesList().forEach(garbage::add);
           mark(run, garbage, ObjectDisposition.QUEUED);
         });
-    long total = reads.count();
-    long[] seen = {0};
     reads.scan(
         ScanChunks.newBuilder(),
+        progress,
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
             ObjectDisposition fate =
@@ -273,8 +272,6 @@ public final class LeakedObjectSweep {
                     : ObjectDisposition.USED;
             mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), fate);
           }
-          seen[0] += page.getRowsScanned();
-          progress.show("reading metadata", seen[0], total);
         });
   }
 

@@ -244,12 +244,11 @@ public final class ObjectIntegrityCheck {
   private void scan(ObjectStoreCallPool threads, BiConsumer<ScannedChunk, DataObjectKey> visitor)
       throws IOException {
     reads.reader().latestRouting();
-    long total = reads.count();
-    long[] seen = {0};
     Map<Integer, Long> lastFiles = new HashMap<>(); // by partition
     files = 0;
     reads.scan(
         ScanChunks.newBuilder(),
+        progress,
         page -> {
           for (ScannedChunk chunk : page.getScannedList()) {
             if (chunk.getHolder() != ScannedChunk.Holder.NOBODY) {
@@ -267,8 +266,6 @@ public final class ObjectIntegrityCheck {
               confirmSuspects(threads);
             }
           }
-          seen[0] += page.getRowsScanned();
-          progress.show("reading metadata", seen[0], total);
         });
     confirmSuspects(threads);
   }

@@ -163,21 +163,18 @@ final class SourceObjectCheck {
   /** Visits each imported object once per file, and recomputes the totals. */
   private void scan(String task, UncachedMetadataReader.ResultVisitor<Reference> visitor)
       throws IOException {
-    long total = reads.count();
-    long[] seen = {0};
     Map<Integer, ScannedFile> byPartition = new HashMap<>();
     objects = 0;
     bytes = 0;
     reads.scan(
         ScanChunks.newBuilder(),
+        (ignoredTask, done, total) -> progress.show(task, done, total),
         page -> {
           for (ScannedChunk chunk : page.getScannedList()) {
             if (chunk.getHolder() == ScannedChunk.Holder.NAMED) {
               visit(chunk, byPartition, visitor);
             }
           }
-          seen[0] += page.getRowsScanned();
-          progress.show(task, seen[0], total);
         });
   }
 

@@ -8,7 +8,6 @@ import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.CloneCounts;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.TreeProblem;
@@ -63,10 +62,7 @@ public final class CloneCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
-      throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
-    }
+    TreeJobRunner.requireThreads(threads);
     Path original = source.toRealPath();
     Path directory = destinationDirectory(original);
     PerFileClone.requireMount(source, original);

@@ -5,7 +5,6 @@ import io.curvefs.cli.tree.TreeDestination;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.TreeRequest;
@@ -80,10 +79,7 @@ public final class CopyCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
-      throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
-    }
+    TreeJobRunner.requireThreads(threads);
     if (check && overwrite) {
       throw new IllegalArgumentException("--check copies nothing: omit --overwrite or --check");
     }
