@@ -124,7 +124,7 @@ final class HttpConnectionPool {
   /** Takes back a connection, and closes it unless it is reusable. */
   void release(HttpConnection connection, boolean reusable) {
     busy.remove(connection.wire());
-    if (!reusable || !connection.wire().isOpen()) { // look() may have just aborted it
+    if (!reusable || !connection.wire().isOpen()) { // a timeout may have just aborted it
       connection.wire().close();
       return;
     }
