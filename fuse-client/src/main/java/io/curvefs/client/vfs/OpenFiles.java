@@ -221,8 +221,8 @@ final class OpenFiles {
 
     /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
     void flushOnClose() throws IOException {
-      if (inheritsLoss && saved != null && !saved.isWritable()) {
-        return; // a restart causes no error for a reader
+      if (saved != null && !saved.isWritable()) {
+        return; // a reader neither waits for the data of writers nor gets their errors
       }
       boolean wrote = written.getAndSet(false);
       try {

@@ -259,11 +259,7 @@ class DirtyDataTest extends WritebackFixture {
     assertThat(mount.requests("COMMIT")).isGreaterThan(1);
   }
 
-  @Test
-  void after_data_is_dropped_every_write_fsync_close_and_rename_fails() throws IOException {
-    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
-    byte[] content = random(7, 2000);
-    write(content, 0, 1000);
+  private void dropDirtyData() throws IOException {
     FileLock lock =
         FileLock.newBuilder()
             .setFlock(true)
@@ -276,6 +272,32 @@ class DirtyDataTest extends WritebackFixture {
 
     assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(ErrorCodeException.class);
     mount.namespace.locks().fence(file, null);
+  }
+
+  @Test
+  void the_close_of_a_reader_does_not_report_the_errors_of_a_writer() throws IOException {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    long reader = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
+    objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.FULL);
+    write(random(7, 1000), 0, 1000);
+    mount.vfs.flushOnClose(reader);
+    assertNothingIsAcknowledged();
+
+    objects.heal();
+    write(random(7, 1000), 0, 1000);
+    dropDirtyData();
+    mount.vfs.flushOnClose(reader);
+    mount.vfs.release(reader);
+    assertNothingIsAcknowledged();
+    mount.vfs.release(handle);
+  }
+
+  @Test
+  void after_data_is_dropped_every_write_fsync_close_and_rename_fails() throws IOException {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(7, 2000);
+    write(content, 0, 1000);
+    dropDirtyData();
 
     assertNothingIsAcknowledged();
     assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(ErrorCodeException.class);
