@@ -14,7 +14,6 @@ import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -91,6 +90,14 @@ public final class CloseToOpenNameResolver {
       kernel = new KernelDentryAccess(dentries, invalidator);
     } else {
       namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
+    }
+  }
+
+  /** See {@link PathWalkClock#observe}. */
+  public void observeRequests(long oldestStart) {
+    KernelDentryAccess tracked = kernel;
+    if (tracked != null) {
+      tracked.dentries.walkClock.observe(oldestStart);
     }
   }
 
@@ -249,10 +256,8 @@ public final class CloseToOpenNameResolver {
         tracked.dentries.dropped(dentry);
       }
     }
-    for (Dentry dentry : stale) {
-      letRetryPass(tracked.dentries, dentry, thread);
-      tracked.dentries.reportedStale(dentry);
-    }
+    letRetryPass(tracked.dentries, stale, thread);
+    stale.forEach(tracked.dentries::reportedStale);
     return stale;
   }
 
@@ -262,14 +267,11 @@ public final class CloseToOpenNameResolver {
    * other callers that used the stale entry must still fail. A caller without a thread id waits
    * until the entry is no longer checked.
    */
-  private static void letRetryPass(PathWalkDentryTracker dentries, Dentry dentry, int thread) {
+  private static void letRetryPass(PathWalkDentryTracker dentries, List<Dentry> stale, int thread) {
     if (thread != 0) {
-      dentry.retriedBy(thread);
+      stale.forEach(dentry -> dentry.retriedBy(thread));
     } else {
-      dentries.dropped(dentry); // bounds the wait if the invalidation is late
-      while (dentries.nanosLeft(dentry) > 0) {
-        LockSupport.parkNanos(dentries.nanosLeft(dentry));
-      }
+      dentries.retire(stale);
     }
   }
 

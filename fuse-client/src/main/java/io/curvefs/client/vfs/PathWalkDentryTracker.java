@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -30,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe; {@link #leadingTo} takes no lock.
  */
 final class PathWalkDentryTracker {
-  /** How long after a path walk its open request may still arrive. */
+  /** How long after a path walk its open request may still arrive, by the {@link PathWalkClock}. */
   static final Duration GRACE = Duration.ofSeconds(1);
 
   /** The {@link Dentry#childVersion} of an entry that the kernel does not cache. */
@@ -49,6 +50,7 @@ final class PathWalkDentryTracker {
   private final long timeoutNanos;
   private final int sizeMax;
   private final LongSupplier nanoTime;
+  final PathWalkClock walkClock;
 
   /** The newest entry of each inode; older ones follow through {@link Dentry#next}. */
   private final Map<InodeId, Dentry> byChild = new ConcurrentHashMap<>();
@@ -162,6 +164,7 @@ final class PathWalkDentryTracker {
     this.timeoutNanos = timeout.toNanos();
     this.sizeMax = sizeMax;
     this.nanoTime = nanoTime;
+    this.walkClock = new PathWalkClock(nanoTime);
   }
 
   /**
@@ -180,7 +183,7 @@ final class PathWalkDentryTracker {
     }
     for (Dentry dentry : bySerial.values()) {
       dentry.retrying = retrying;
-      link(dentry, now);
+      link(dentry);
     }
   }
 
@@ -202,13 +205,13 @@ final class PathWalkDentryTracker {
     SavedDentry saved = new SavedDentry(serial, name, child, childVersion, cachedNanos);
     StateRecord record = state.addBytes(RecordKind.KERNEL_DENTRY, saved.encode());
     synchronized (this) {
-      long now = nanoTime.getAsLong();
-      link(new Dentry(saved, record, now), now);
+      link(new Dentry(saved, record, nanoTime.getAsLong()));
     }
   }
 
   @GuardedBy("this")
-  private void link(Dentry dentry, long now) {
+  private void link(Dentry dentry) {
+    long now = walkClock.nanos();
     while (!byAge.isEmpty() && (byAge.size() >= sizeMax || nanosLeft(byAge.getFirst(), now) <= 0)) {
       unlink(byAge.removeFirst());
     }
@@ -283,7 +286,30 @@ final class PathWalkDentryTracker {
     state.currentRequest().afterReply(dentry.record::remove);
   }
 
-  /** How long {@link #leadingTo} still returns the entry. */
+  /**
+   * Blocks until the other opens that used these entries have had {@link #GRACE} to arrive, and
+   * then stops tracking the entries, even if the {@link PathWalkClock} has stopped.
+   */
+  void retire(List<Dentry> stale) {
+    synchronized (this) {
+      long now = nanoTime.getAsLong();
+      for (Dentry dentry : stale) {
+        if (isCached(dentry) || (nanosLeft(dentry, now) <= 0 && !dentry.isUnlinked)) {
+          dentry.expires = now;
+        }
+      }
+    }
+    for (Dentry dentry : stale) {
+      while (nanosLeft(dentry) > 0) {
+        LockSupport.parkNanos(nanosLeft(dentry));
+      }
+      synchronized (this) {
+        unlink(dentry);
+      }
+    }
+  }
+
+  /** How long {@link #leadingTo} still returns the entry, unless a path walk is stalled. */
   long nanosLeft(Dentry dentry) {
     return nanosLeft(dentry, nanoTime.getAsLong());
   }
@@ -294,7 +320,7 @@ final class PathWalkDentryTracker {
 
   /** The cached entries of an inode, of their directories, and so on up to the root. */
   List<Dentry> leadingTo(InodeId inode) {
-    long now = nanoTime.getAsLong();
+    long now = walkClock.nanos();
     List<Dentry> found = new ArrayList<>();
     Set<InodeId> visited = new HashSet<>(); // stale entries can form a cycle
     collect(inode, now, found);

@@ -135,7 +135,7 @@ public final class JnrFuseMount {
         new InFlightFuseRequests(
             FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
     this.threads =
-        new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
+        new FuseRequestThreadPool(options.threads(), this::serve, this::tick, DRAIN_TIMEOUT);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
@@ -174,6 +174,11 @@ public final class JnrFuseMount {
     if (connection.isInherited()) {
       AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
     }
+  }
+
+  private void tick() {
+    vfs.paths().observeRequests(inFlight.oldestPathWalkStart());
+    inFlight.check();
   }
 
   /** Serves the requests that the previous worker saved, and then drops its unclaimed notes. */
