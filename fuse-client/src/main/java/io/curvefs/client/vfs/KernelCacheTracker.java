@@ -22,6 +22,8 @@ public final class KernelCacheTracker implements FileDataListener {
 
   private final InodeMap<CachedVersions> versions;
 
+  private final Object lengthLock = new Object();
+
   private volatile @Nullable StalePageListener stalePageListener;
   private volatile boolean mayHaveUntrackedPages;
 
@@ -78,7 +80,20 @@ public final class KernelCacheTracker implements FileDataListener {
     }
   }
 
-  /** The data versions of the length and the pages that the kernel has cached. */
+  /**
+   * Encodes a version that was returned to the kernel in place of another one. Linux discards a
+   * reply's attributes if it has accepted others since it sent the request, so it may have kept the
+   * older length. Only an invalidation rules that out.
+   */
+  private static long unconfirmed(long version) {
+    return NONE - 1 - version;
+  }
+
+  /**
+   * The data versions of the length and the pages that the kernel has cached.
+   *
+   * @param length may be {@link #unconfirmed}
+   */
   record CachedVersions(long length, long pages) {
     static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
 
@@ -108,7 +123,9 @@ public final class KernelCacheTracker implements FileDataListener {
           boolean outdated =
               stalePageListener != null && before.pages != NONE && before.pages != version;
           stale[0] = outdated || (s == null && mayHaveUntrackedPages);
-          return new CachedVersions(version, outdated ? version : before.pages);
+          boolean isCertain = before.length == NONE || before.length == version;
+          return new CachedVersions(
+              isCertain ? version : unconfirmed(version), outdated ? version : before.pages);
         });
     if (stale[0]) {
       notifyStale(attributes.id());
@@ -139,8 +156,14 @@ public final class KernelCacheTracker implements FileDataListener {
             before == null
                 ? null
                 : new CachedVersions(
-                    before.length == dataVersion - 1 ? dataVersion : before.length,
-                    before.pages == dataVersion - 1 ? dataVersion : before.pages));
+                    advanced(before.length, dataVersion), advanced(before.pages, dataVersion)));
+  }
+
+  private static long advanced(long cached, long version) {
+    if (cached == version - 1) {
+      return version;
+    }
+    return cached != NONE && cached == unconfirmed(version - 1) ? unconfirmed(version) : cached;
   }
 
   @Override
@@ -148,8 +171,23 @@ public final class KernelCacheTracker implements FileDataListener {
     versions.remove(inode);
   }
 
+  /** Whether this length is the last one that was returned to the kernel. */
   boolean hasLength(Attributes attributes) {
-    return orNothing(versions.get(attributes.id())).length == attributes.dataVersion();
+    long cached = versionsOf(attributes.id()).length;
+    return cached == attributes.dataVersion() || cached == unconfirmed(attributes.dataVersion());
+  }
+
+  /**
+   * Invalidates the kernel's attributes, unless a concurrent open at this version has done so: a
+   * second invalidation would make the kernel discard the length that the first opener is fetching.
+   */
+  void refreshLength(InodeId inode, long version, Runnable invalidate) {
+    synchronized (lengthLock) {
+      if (versionsOf(inode).length != version) {
+        invalidate.run();
+        versions.update(inode, before -> new CachedVersions(version, orNothing(before).pages));
+      }
+    }
   }
 
   /** The validity of the kernel's cached length and pages at an open. */

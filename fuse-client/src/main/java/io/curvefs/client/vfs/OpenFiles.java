@@ -93,7 +93,7 @@ final class OpenFiles {
     final ReadPatternTracker stream;
 
     /** The file's data version at open. Unknown for an inherited handle, which counts as used. */
-    private final long version;
+    final long version;
 
     private final SharedFileState file;
     private final int generation;

@@ -307,7 +307,7 @@ public final class Vfs {
    * The result of an open.
    *
    * @param keepPages whether the pages that the kernel has cached are still valid
-   * @param lengthChanged whether the kernel may have a stale length and must refresh it
+   * @param lengthChanged whether the kernel may have a stale length; see {@link #refreshLength}
    */
   public record OpenResult(long handle, boolean keepPages, boolean lengthChanged) {}
 
@@ -351,6 +351,12 @@ public final class Vfs {
         files.add(opened, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(opened.attributes());
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+  }
+
+  /** Call it before the reply to an open, with an action that invalidates the file's attributes. */
+  public void refreshLength(long handle, Runnable invalidate) throws ErrorCodeException {
+    OpenFiles.FileHandle open = files.get(handle);
+    kernelCache.refreshLength(open.data.inode(), open.version, invalidate);
   }
 
   /** Creates and opens a file in one request. */

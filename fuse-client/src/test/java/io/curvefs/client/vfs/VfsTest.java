@@ -12,6 +12,7 @@ import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
@@ -247,6 +248,10 @@ class VfsTest extends OnLocalMount {
       assertThat(stale.keepPages()).isFalse();
       Vfs.OpenResult meanwhile = other.vfs.open(inode, Vfs.OpenMode.READ);
       assertThat(meanwhile.keepPages()).as("the kernel is just dropping them").isFalse();
+      List<String> invalidations = new ArrayList<>();
+      other.vfs.refreshLength(stale.handle(), () -> invalidations.add("first"));
+      other.vfs.refreshLength(meanwhile.handle(), () -> invalidations.add("second"));
+      assertThat(invalidations).containsExactly("first");
       other.vfs.release(meanwhile.handle());
       other.vfs.release(stale.handle());
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_500);

@@ -376,14 +376,14 @@ final class FuseOperations {
       access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
     }
     Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
-    if (opened.lengthChanged()) {
-      invalidateAttributes.accept(inode);
-    }
     long handle = opened.handle();
     boolean delivered = false;
     int local =
         passthroughFiles == null ? 0 : passthroughFiles.open(inode, () -> vfs.localCopy(handle));
     try {
+      if (opened.lengthChanged()) {
+        vfs.refreshLength(handle, () -> invalidateAttributes.accept(inode));
+      }
       delivered =
           access == OpenMode.READ
               ? replies.openedReadOnly(
