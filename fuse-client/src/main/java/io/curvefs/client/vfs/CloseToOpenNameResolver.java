@@ -249,6 +249,7 @@ public final class CloseToOpenNameResolver {
     if (stale.isEmpty()) {
       return stale;
     }
+    stale.forEach(tracked.dentries::reportingStale);
     startRetryPeriod();
     for (Dentry dentry : stale) {
       if (tracked.dentries.isCached(dentry)
@@ -257,7 +258,6 @@ public final class CloseToOpenNameResolver {
       }
     }
     letRetryPass(tracked.dentries, stale, thread);
-    stale.forEach(tracked.dentries::reportedStale);
     return stale;
   }
 

@@ -7,8 +7,8 @@ import java.util.function.LongSupplier;
 
 /**
  * The clock by which tracked directory entries expire. It stops while a path walk may be stalled,
- * by a request that waits for a metaserver or by a pause of this process, so that the open at the
- * end of the walk is still validated against the entries that the walk used.
+ * by a request that waits for a metaserver or by a pause or restart of this process, so that the
+ * open at the end of the walk is still validated against the entries that the walk used.
  *
  * <p>The clock stays less than {@link PathWalkDentryTracker#GRACE} ahead of the start of any such
  * request. One thread calls {@link #observe}; any thread may read the clock.
@@ -35,6 +35,14 @@ final class PathWalkClock {
 
   long nanos() {
     return earlier(nanoTime.getAsLong(), limit);
+  }
+
+  /**
+   * Stops the clock because requests have waited in the kernel for this worker. Call it before the
+   * first {@link #observe}.
+   */
+  void observeRestart() {
+    stalls.add(new Stall(observedAt, observedAt));
   }
 
   /**

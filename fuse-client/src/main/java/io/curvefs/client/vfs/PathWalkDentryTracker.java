@@ -107,6 +107,9 @@ final class PathWalkDentryTracker {
     /** Guarded by the tracker. */
     private boolean isUnlinked;
 
+    /** ESTALE replies for this entry that the kernel does not have yet. Guarded by the tracker. */
+    private int pendingReplies;
+
     /** Threads that got ESTALE for this entry after the kernel had dropped it. */
     private volatile Set<Integer> retrying = Set.of();
 
@@ -181,6 +184,9 @@ final class PathWalkDentryTracker {
       bySerial.put(saved.serial, new Dentry(saved, record, now));
       lastSerial.accumulateAndGet(saved.serial, Math::max);
     }
+    if (!bySerial.isEmpty()) {
+      walkClock.observeRestart();
+    }
     for (Dentry dentry : bySerial.values()) {
       dentry.retrying = retrying;
       link(dentry);
@@ -253,7 +259,9 @@ final class PathWalkDentryTracker {
       return;
     }
     dentry.isUnlinked = true;
-    dentry.record.remove();
+    if (dentry.pendingReplies == 0) {
+      dentry.record.remove();
+    }
     byName.remove(dentry.name, dentry);
     Dentry before = byChild.get(dentry.child);
     Dentry after = dentry.next;
@@ -281,9 +289,21 @@ final class PathWalkDentryTracker {
     }
   }
 
-  /** The current request fails with ESTALE for this entry, so a successor must not do so again. */
-  void reportedStale(Dentry dentry) {
-    state.currentRequest().afterReply(dentry.record::remove);
+  /**
+   * The current request will fail with ESTALE for this entry. The entry's record stays until the
+   * reply, even if the entry expires, so that a successor fails the resent request too. It is then
+   * removed, so that a successor does not fail the retry.
+   */
+  synchronized void reportingStale(Dentry dentry) {
+    dentry.pendingReplies++;
+    state.currentRequest().afterReply(() -> replied(dentry));
+  }
+
+  private synchronized void replied(Dentry dentry) {
+    dentry.pendingReplies--;
+    if (dentry.pendingReplies == 0) {
+      dentry.record.remove();
+    }
   }
 
   /**

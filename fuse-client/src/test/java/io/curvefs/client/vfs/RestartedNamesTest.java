@@ -30,6 +30,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -154,6 +155,62 @@ class RestartedNamesTest extends OnLocalMount {
     crash();
     trackNames();
     vfs.paths().validate(file, THREAD);
+  }
+
+  @Test
+  void an_estale_whose_reply_is_lost_is_repeated_for_a_caller_without_a_thread_id()
+      throws IOException {
+    InodeId file = cacheStaleName();
+    vfs.state().beginRequest(2, false);
+    assertThat(refusal(() -> vfs.paths().validate(file, 0))).isEqualTo(ErrorCode.ESTALE);
+
+    crash();
+    trackNames();
+    RequestScope resent = vfs.state().beginRequest(2, true);
+    assertThat(refusal(() -> vfs.paths().validate(file, 0))).isEqualTo(ErrorCode.ESTALE);
+    resent.end();
+
+    crash();
+    trackNames();
+    vfs.paths().validate(file, 0);
+  }
+
+  @Test
+  void a_stale_name_survives_the_worker_until_every_open_that_used_it_has_its_reply()
+      throws IOException {
+    InodeId file = cacheStaleName();
+    RequestScope first = vfs.state().beginRequest(2, false);
+    assertThat(refusal(() -> vfs.paths().validate(file, THREAD))).isEqualTo(ErrorCode.ESTALE);
+    vfs.state().beginRequest(4, false);
+    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
+    first.end();
+
+    crash();
+    trackNames();
+    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
+  }
+
+  @Test
+  void a_replaced_name_of_an_earlier_worker_is_tracked_while_its_successor_starts() {
+    PathWalkDentryTracker.DentryKey key = new PathWalkDentryTracker.DentryKey(root, name("n"));
+    InodeId replaced = new InodeId(6);
+    AtomicLong now = new AtomicLong();
+    MountState state = MountState.inMemory();
+    PathWalkDentryTracker first =
+        new PathWalkDentryTracker(Duration.ofSeconds(1), 10, now::get, state);
+    first.add(key, replaced, 0);
+    first.addUncached(key, new InodeId(7));
+
+    PathWalkDentryTracker successor =
+        new PathWalkDentryTracker(Duration.ofSeconds(1), 10, now::get, state.afterCrash());
+    successor.inherit(Set.of());
+    long tick = Duration.ofMillis(500).toNanos();
+    while (now.get() < PathWalkClock.RECOVERY.toNanos()) {
+      successor.walkClock.observe(now.addAndGet(tick));
+      assertThat(successor.leadingTo(replaced)).as("after %d ns", now.get()).hasSize(1);
+    }
+    successor.walkClock.observe(now.addAndGet(tick));
+    assertThat(successor.leadingTo(replaced)).isEmpty();
   }
 
   @Test
