@@ -13,6 +13,7 @@ import java.util.stream.Stream;
 final class History {
   private final List<Operation> operations;
   private final Map<String, List<Operation>> byKey;
+  private final Map<String, List<Operation>> byDescriptor;
 
   /** Parses lines in the format that worker.py describes. */
   History(Stream<String> lines) {
@@ -30,6 +31,7 @@ final class History {
     operations =
         byId.entrySet().stream().map(one -> new Operation(one.getKey(), one.getValue())).toList();
     byKey = operations.stream().collect(groupingBy(Operation::key));
+    byDescriptor = operations.stream().collect(groupingBy(Operation::descriptor));
   }
 
   Stream<Operation> all() {
@@ -44,6 +46,12 @@ final class History {
   /** The operations of a type on a path, whatever their outcome. */
   Stream<Operation> on(String key, String type) {
     return byKey.getOrDefault(key, List.of()).stream().filter(one -> one.type().equals(type));
+  }
+
+  /** The operations of a type that used the same open file as another, whatever their outcome. */
+  Stream<Operation> onSameDescriptor(Operation other, String type) {
+    return byDescriptor.getOrDefault(other.descriptor(), List.of()).stream()
+        .filter(one -> one.type().equals(type));
   }
 
   /** The number of successful operations by type; publishing is counted by style. */

@@ -38,12 +38,14 @@ final class RestartCheck {
   private static boolean hadUnflushedData(History history, Operation failed, Operation restart) {
     if (failed.has("opened")) {
       long synced =
-          onSameDescriptor(history, failed, "sync")
+          history
+              .onSameDescriptor(failed, "sync")
               .filter(sync -> sync.succeeded() && sync.precedes(restart))
               .mapToLong(Operation::begin)
               .max()
               .orElse(0);
-      return onSameDescriptor(history, failed, "append")
+      return history
+          .onSameDescriptor(failed, "append")
           .anyMatch(append -> append.begin() > synced && !restart.precedes(append));
     }
     boolean wasWriting =
@@ -52,9 +54,5 @@ final class RestartCheck {
     return wasWriting
         && failed.overlaps(restart)
         && failed.text("call").matches(".*os\\.(write|fsync|close)\\(.*");
-  }
-
-  private static Stream<Operation> onSameDescriptor(History history, Operation one, String type) {
-    return history.on(one.key(), type).filter(other -> other.descriptor().equals(one.descriptor()));
   }
 }
