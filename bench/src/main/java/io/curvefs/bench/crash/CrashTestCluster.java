@@ -45,8 +45,12 @@ final class CrashTestCluster {
   private static final int PORT_PREFERRED = 17_700;
   private static final int ELECTION_MILLIS = 1_500;
 
-  /** Disables C2: the processes live only seconds, too short to benefit from it. */
-  private static final String DISABLE_C2 = "CURVEFS_JAVA_FLAGS=-XX:TieredStopAtLevel=1";
+  /**
+   * Disables C2: the processes live only seconds, too short to benefit from it. Also shortens the
+   * retention of a killed mount's deleted open files, whose blocks would otherwise count as leaked.
+   */
+  private static final String JAVA_FLAGS =
+      "CURVEFS_JAVA_FLAGS=-XX:TieredStopAtLevel=1 -Dcurvefs.orphan_retention_seconds=10";
 
   /** Disables metadata caching, so that each mount sees the other's changes immediately. */
   private static final String NO_METADATA_CACHING =
@@ -125,7 +129,7 @@ final class CrashTestCluster {
   /** Wraps a command so that its process watches a crash point file. */
   private static List<String> withCrashPoints(CrashPointFile crashPointFile, List<String> command) {
     return LocalClusterArguments.line(
-        "env", DISABLE_C2, CrashPoint.VARIABLE + "=" + crashPointFile.file(), command);
+        "env", JAVA_FLAGS, CrashPoint.VARIABLE + "=" + crashPointFile.file(), command);
   }
 
   /** Returns the highest number of data group log entries that any server has applied. */

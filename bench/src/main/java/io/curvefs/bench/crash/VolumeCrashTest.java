@@ -3,9 +3,13 @@ package io.curvefs.bench.crash;
 import io.curvefs.cli.bench.ParallelRunner;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.LocalInstallation;
+import io.curvefs.runtime.fault.CrashPoint;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * The volume crash test: fills the volume, changes files while processes are killed, and truncates
@@ -66,6 +70,9 @@ public final class VolumeCrashTest {
       round(round, killers, fills, changes);
     }
     changes.verifyFinalState();
+    if (findings.clientKills.get() > 0) {
+      killWithDeletedFileOpen(mounts.get(1));
+    }
     checks.checkUsedMatchesFiles(mount, "after the changes");
     findings.log("truncating a long file");
     SparseTruncateScenario.TruncateMeasurement truncate =
@@ -107,6 +114,24 @@ public final class VolumeCrashTest {
       fills.delete(50);
     }
     findings.fillRounds.incrementAndGet();
+  }
+
+  /** Leaves an orphan that only the expiry of the mount's session can release. */
+  private void killWithDeletedFileOpen(CrashTestMount mount) throws IOException {
+    findings.log("killing a mount that has a deleted file open");
+    Path path = mount.root().resolve("deleted");
+    try (SyscallFile file = SyscallFile.create(path)) {
+      file.write(new byte[] {1}, 0);
+      file.sync();
+      Files.delete(path);
+      mount.kill();
+    } catch (SystemCallException e) {
+      if (mount.isAlive()) {
+        throw e; // only the close on the dead mount may fail
+      }
+    }
+    findings.recordDeath(CrashPoint.ProcessRole.CLIENT, Optional.empty());
+    mount.restart();
   }
 
   private boolean hasTime(int round) {

@@ -20,8 +20,12 @@ import java.util.function.Predicate;
  * Thread-safe.
  */
 public final class SessionOpenInodeTracker {
-  /** How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. */
-  public static final Duration RETENTION = Duration.ofMinutes(30);
+  /**
+   * How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. The
+   * volume crash test shortens it.
+   */
+  public static final Duration RETENTION =
+      Duration.ofSeconds(Long.getLong("curvefs.orphan_retention_seconds", 30 * 60));
 
   /** An inode of one of the group's file systems. */
   public record FileKey(int fileSystem, InodeId inode) {}
