@@ -173,10 +173,14 @@ public record VolumeSpaceRows(RowView view, int fileSystem) {
   @Nullable BlockRange reservationAt(int session, long address) {
     byte[] key = RowKeys.reservation(fileSystem, session, address);
     byte[] value = view.get(key); // common case: a reservation is used from its first block
+    // The seek includes the key again: while the leader plans a commit, an applied commit of the
+    // preceding blocks may move the row there.
     Row row =
         value != null
             ? new Row(key, value)
-            : view.lower(RowKeys.reservations(fileSystem, session), key);
+            : view.lower(
+                RowKeys.reservations(fileSystem, session),
+                RowKeys.reservation(fileSystem, session, address + 1));
     BlockRange reserved = row == null ? null : blocksOf(row);
     return reserved != null && reserved.address() + reserved.count() > address ? reserved : null;
   }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
@@ -184,6 +185,34 @@ class SpaceEffectsTest {
     assertThat(reserved()).containsExactly(new BlockRange(GROUP + 5, 10));
     assertThat(group().getUsed()).isEqualTo(10);
     assertThat(group().getReserved()).isEqualTo(10);
+  }
+
+  @Test
+  void a_block_stays_reserved_while_the_commit_of_its_neighbour_moves_its_row() {
+    apply(Machine.SESSION, reserve(GROUP, 10));
+    RowView committingAfterGet =
+        new RowView() {
+          @Override
+          public byte[] get(byte[] key) {
+            byte[] value = machine.rows.get(key);
+            apply(Machine.SESSION, commit(0, 0, GROUP, 1));
+            return value;
+          }
+
+          @Override
+          public List<Row> scan(byte[] prefix, byte[] after, int limit) {
+            return machine.rows.scan(prefix, after, limit);
+          }
+
+          @Override
+          public Row lower(byte[] prefix, byte[] key) {
+            return machine.rows.lower(prefix, key);
+          }
+        };
+    VolumeSpaceRows space = new VolumeSpaceRows(committingAfterGet, Machine.FILE_SYSTEM);
+
+    assertThat(space.isReserved(Machine.SESSION, new BlockRange(GROUP + 1, 1))).isTrue();
+    assertThat(reserved()).containsExactly(new BlockRange(GROUP + 1, 9));
   }
 
   @Test
