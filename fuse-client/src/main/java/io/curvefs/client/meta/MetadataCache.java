@@ -560,11 +560,11 @@ public final class MetadataCache {
    * leased or younger than {@code open_cache}.
    */
   NamespaceClient.@Nullable OpenedInode open(InodeId file) {
+    long now = LeaseClock.nanos(); // first, so that it precedes any change that the lookup misses
     CachedInode known = inodes.get(file);
     if (known == null || !known.hasChunks()) {
       return null;
     }
-    long now = LeaseClock.nanos();
     boolean isLeased = expiry.isHeld(known.chunksEpoch);
     return isLeased || areChunksFresh(known)
         ? new NamespaceClient.OpenedInode(

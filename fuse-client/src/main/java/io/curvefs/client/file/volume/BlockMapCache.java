@@ -249,12 +249,13 @@ final class BlockMapCache {
   }
 
   /**
-   * Caches the chunks returned by an open.
+   * Caches the chunks returned by an open, unless the cache was invalidated after their request: a
+   * read in progress may rely on a newer version, and would return zeros past the older length.
    *
    * @param at the time of the request, or earlier
    */
   synchronized void opened(Attributes attributes, FileChunks chunks, long at) {
-    if (at - invalidatedAt >= 0 || dataVersion < 0) {
+    if (invalidations == 0 || at - invalidatedAt >= 0) {
       FileVersion version = new FileVersion(attributes.dataVersion(), attributes.length());
       store(version, chunks.getChunksList(), 0, chunks.getChunksKnown(), at);
     }

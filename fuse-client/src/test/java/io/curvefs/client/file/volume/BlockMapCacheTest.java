@@ -5,9 +5,11 @@ import static io.curvefs.client.file.volume.VolumeFixture.filled;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
@@ -35,6 +37,27 @@ class BlockMapCacheTest {
           }
         };
     assertThat(map.locate(0, 2).runs()).containsExactly(new BlockRun(0, 2, BlockRun.HOLE));
+  }
+
+  @Test
+  void a_late_open_does_not_fill_an_empty_cache_that_a_reader_has_invalidated() throws IOException {
+    on.write(0, filled(100, 1));
+    on.file.flush();
+    long requestedAt = on.nanos.get();
+    Attributes opened = on.meta.attributes(INODE);
+    FileChunks chunks =
+        FileChunks.newBuilder()
+            .addAllChunks(on.meta.chunks(INODE, 0, 1).getChunksList())
+            .setChunksKnown(1)
+            .build();
+    on.write(100, filled(100, 2));
+    on.file.flush();
+    on.advance(Duration.ofMillis(1));
+
+    map.invalidateIfOlderThan(on.meta.attributes(INODE).dataVersion());
+    map.opened(opened, chunks, requestedAt);
+
+    assertThat(map.locate(0, 1).validBytes()).as("later bytes read as zeros").isEqualTo(200);
   }
 
   @Test
