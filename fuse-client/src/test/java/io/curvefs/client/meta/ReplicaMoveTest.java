@@ -150,9 +150,14 @@ class ReplicaMoveTest {
         cluster.join(new ServerId(2));
         cluster.join(new ServerId(3));
         BalanceReply balance = balance(cluster, BalanceRequest.Kind.RUN);
-        while (balance.getRunning()) {
+        // Like 'curvefs balance run': a new coordinator leader does not know about the run.
+        while (balance.getRunning() || balance.getPlannedCount() + balance.getUnderWayCount() > 0) {
+          assertThat(balance.getFailedList()).isEmpty();
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
-          balance = balance(cluster, BalanceRequest.Kind.SHOW);
+          balance =
+              balance(
+                  cluster,
+                  balance.getRunning() ? BalanceRequest.Kind.SHOW : BalanceRequest.Kind.RUN);
         }
         assertThat(balance.getFailedList()).isEmpty();
         assertThat(balance.getGroupsList())
