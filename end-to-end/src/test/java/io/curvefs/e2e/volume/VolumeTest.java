@@ -478,7 +478,7 @@ class VolumeTest {
           "mkdir nbd iscsi loop;"
               + onEach.formatted(
                   "setfattr -n curvefs.poolset -v $kind .; head -c 9M /dev/urandom > f; cp f g;"
-                      + " sync; printf x | dd of=g bs=1 seek=70000 conv=notrunc,fsync"
+                      + " sync f g; printf x | dd of=g bs=1 seek=70000 conv=notrunc,fsync"
                       + " status=none"));
       mount.dropCaches();
       Shell.bash(
