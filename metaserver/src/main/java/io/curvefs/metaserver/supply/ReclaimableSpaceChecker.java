@@ -78,6 +78,13 @@ public final class ReclaimableSpaceChecker {
         >= blocks;
   }
 
+  /** Returns the number of blocks that this group has lent, minus those that it has borrowed. */
+  long loanBalance() {
+    return held.stream()
+        .mapToLong(one -> one.isBorrowed() ? -one.usableBlocks() : one.lent())
+        .sum();
+  }
+
   /** Whether blocks of deleted data will be freed soon. */
   public boolean hasPendingFrees() {
     return held.stream().anyMatch(one -> one.group().getQuarantined() > 0)

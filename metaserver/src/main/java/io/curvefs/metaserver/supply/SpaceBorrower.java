@@ -251,7 +251,8 @@ public final class SpaceBorrower {
     }
 
     private CompletableFuture<BorrowResult> requestFromAll(VolumePool pool, int blocks, int round) {
-      return requestFromAll(pool, blocks, false)
+      List<Loan> refusals = new ArrayList<>();
+      return requestFromAll(pool, blocks, false, refusals)
           .thenCompose(
               best ->
                   switch (best) {
@@ -264,7 +265,7 @@ public final class SpaceBorrower {
                       // itself.
                       yield round > 1
                           ? CompletableFuture.completedFuture(BorrowResult.SOON)
-                          : purgeTrash(pool, blocks, best);
+                          : purgeTrash(pool, blocks, best, refusals);
                     }
                     case RESTS -> CompletableFuture.completedFuture(BorrowResult.SOON);
                     case COMES_BACK ->
@@ -275,7 +276,7 @@ public final class SpaceBorrower {
     }
 
     private CompletableFuture<LenderResponse> requestFromAll(
-        VolumePool pool, int blocks, boolean fromTrash) {
+        VolumePool pool, int blocks, boolean fromTrash, List<Loan> refusals) {
       AskLoan request =
           AskLoan.newBuilder()
               .setFileSystem(fileSystem)
@@ -285,25 +286,26 @@ public final class SpaceBorrower {
               .setBlocks(blocks)
               .setFromTrash(fromTrash)
               .build();
-      return requestFromNext(
-          request, lenders.others(fileSystem, group.id()), 0, LenderResponse.NOTHING, null);
+      return requestFromNext(request, lenders.others(fileSystem, group.id()), 0, refusals, null);
     }
 
     /**
      * Handles the case that no group has a free block and no other group will soon free blocks of
      * deleted data. Purges the oldest trash in this and the other groups, unless this group has
-     * blocks that will be freed soon. Client reservations do not prevent the purge, because active
-     * writers always hold some.
+     * blocks that will be freed soon or a loan is in transit. Client reservations do not prevent
+     * the purge, because active writers always hold some.
      *
      * @param others the best response of the other groups
      */
     private CompletableFuture<BorrowResult> purgeTrash(
-        VolumePool pool, int blocks, LenderResponse others) {
+        VolumePool pool, int blocks, LenderResponse others, List<Loan> refusals) {
       boolean isHere;
       try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
         ReclaimableSpaceChecker resting =
             new ReclaimableSpaceChecker(now, leadership.opens(), pool);
-        if (resting.hasPendingFrees()) {
+        if (resting.hasFree(blocks)
+            || isLoanInTransit(resting, refusals)
+            || resting.hasPendingFrees()) {
           return CompletableFuture.completedFuture(BorrowResult.SOON);
         }
         isHere = resting.isInTrash();
@@ -312,7 +314,7 @@ public final class SpaceBorrower {
         leadership.space().requestTrashPurge(pool, blocks);
       }
       if (others == LenderResponse.IN_TRASH) {
-        return requestFromAll(pool, blocks, true)
+        return requestFromAll(pool, blocks, true, new ArrayList<>())
             .thenApply(best -> best == LenderResponse.CAME ? BorrowResult.SOME : BorrowResult.SOON);
       }
       if (isHere || others == LenderResponse.RESERVED) {
@@ -320,6 +322,15 @@ public final class SpaceBorrower {
       }
       return CompletableFuture.completedFuture(
           others == LenderResponse.HELD_OPEN ? BorrowResult.HELD_OPEN : BorrowResult.NONE);
+    }
+
+    /**
+     * Blocks between a lender and a borrower are unused but free in neither group. Without such
+     * blocks, the loan balances of all groups add up to zero. Older servers report no balance.
+     */
+    private boolean isLoanInTransit(ReclaimableSpaceChecker own, List<Loan> refusals) {
+      return refusals.stream().allMatch(Loan::hasBalance)
+          && own.loanBalance() + refusals.stream().mapToLong(Loan::getBalance).sum() != 0;
     }
 
     private <T> CompletableFuture<T> afterPause(Supplier<CompletableFuture<T>> step) {
@@ -332,16 +343,21 @@ public final class SpaceBorrower {
      * request that another lender can satisfy, but it prevents the conclusion that no space is
      * left.
      *
-     * @param best the best response so far
+     * @param refusals collects the responses without blocks
      * @param lenderFailure the failure of a lender that did not respond; null if all responded
      */
     private CompletableFuture<LenderResponse> requestFromNext(
         AskLoan request,
         List<RaftGroupId> all,
         int next,
-        LenderResponse best,
+        List<Loan> refusals,
         @Nullable Throwable lenderFailure) {
       if (next == all.size()) {
+        LenderResponse best =
+            refusals.stream()
+                .map(loan -> LenderResponse.of(loan.getProspect()))
+                .max(Comparator.naturalOrder())
+                .orElse(LenderResponse.NOTHING);
         return lenderFailure == null
             ? CompletableFuture.completedFuture(best)
             : CompletableFuture.failedFuture(lenderFailure);
@@ -352,14 +368,13 @@ public final class SpaceBorrower {
           .handle(
               (loan, failure) -> {
                 if (loan == null) {
-                  return requestFromNext(request, all, next + 1, best, failure);
+                  return requestFromNext(request, all, next + 1, refusals, failure);
                 }
                 if (loan.getRangesCount() > 0) {
                   return hold(lender, loan);
                 }
-                LenderResponse response = LenderResponse.of(loan.getProspect());
-                LenderResponse better = response.compareTo(best) > 0 ? response : best;
-                return requestFromNext(request, all, next + 1, better, lenderFailure);
+                refusals.add(loan);
+                return requestFromNext(request, all, next + 1, refusals, lenderFailure);
               })
           .thenCompose(answer -> answer);
     }

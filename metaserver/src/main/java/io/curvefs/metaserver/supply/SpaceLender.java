@@ -60,10 +60,7 @@ public final class SpaceLender {
       // Allocation also returns nothing once the term has ended, so confirm leadership.
       return group
           .barrier(leadership)
-          .thenApplyAsync(
-              passed ->
-                  Loan.newBuilder().setProspect(prospect(group, leadership, pool, request)).build(),
-              readers);
+          .thenApplyAsync(passed -> refusal(group, leadership, pool, request), readers);
     }
     LendBlocks.Builder lend =
         LendBlocks.newBuilder()
@@ -82,8 +79,19 @@ public final class SpaceLender {
                     : Loan.getDefaultInstance());
   }
 
-  private static Loan.Prospect prospect(
+  private static Loan refusal(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
+    try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+      ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
+      return Loan.newBuilder()
+          .setProspect(prospect(resting, leadership, pool, request))
+          .setBalance(resting.loanBalance())
+          .build();
+    }
+  }
+
+  private static Loan.Prospect prospect(
+      ReclaimableSpaceChecker resting, LeaderState leadership, VolumePool pool, AskLoan request) {
     if (leadership.space().freeBorrowed(pool) > 0) {
       leadership.space().requestReturn(pool);
       return Loan.Prospect.COMES_BACK;
@@ -91,20 +99,17 @@ public final class SpaceLender {
     if (leadership.space().free(pool) > 0) {
       return Loan.Prospect.COMES_BACK; // blocks were freed after the allocation attempt
     }
-    try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
-      ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
-      if (resting.hasFree(1)) {
-        return Loan.Prospect.COMES_BACK;
+    if (resting.hasFree(1)) {
+      return Loan.Prospect.COMES_BACK;
+    }
+    if (resting.hasPendingFrees()) {
+      return Loan.Prospect.RESTS;
+    }
+    if (!resting.isInTrash()) {
+      if (resting.isReserved()) {
+        return Loan.Prospect.RESERVED;
       }
-      if (resting.hasPendingFrees()) {
-        return Loan.Prospect.RESTS;
-      }
-      if (!resting.isInTrash()) {
-        if (resting.isReserved()) {
-          return Loan.Prospect.RESERVED;
-        }
-        return resting.isHeldOpen() ? Loan.Prospect.HELD_OPEN : Loan.Prospect.NOTHING;
-      }
+      return resting.isHeldOpen() ? Loan.Prospect.HELD_OPEN : Loan.Prospect.NOTHING;
     }
     if (request.getFromTrash()) {
       leadership.space().requestTrashPurge(pool, request.getBlocks());

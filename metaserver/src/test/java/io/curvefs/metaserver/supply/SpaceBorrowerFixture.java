@@ -74,6 +74,10 @@ abstract class SpaceBorrowerFixture {
   final class Way implements BlockLoanClient {
     boolean faulty;
     int silent;
+
+    /** Whether requests that end loans are kept in {@link #late}. */
+    boolean delaysReturns;
+
     final Deque<Runnable> late = new ArrayDeque<>();
 
     @Override
@@ -90,6 +94,10 @@ abstract class SpaceBorrowerFixture {
         return lost();
       }
       ParticipateRequest sent = request.setTime(WallClock.SYSTEM.now()).build();
+      if (delaysReturns && sent.hasEndLoans()) {
+        late.add(() -> handle(lender, sent).join());
+        return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
+      }
       int fault = faulty ? random.nextInt(8) : -1;
       switch (fault) {
         case 0 -> {

@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.entry;
 
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.ChunkBlocks;
@@ -130,6 +132,50 @@ class SpaceBorrowerTest extends SpaceBorrowerFixture {
       supplied = reserve(1, 1);
     } while (supplied == BorrowResult.SOON); // a client asks again
     assertThat(supplied).isEqualTo(BorrowResult.SOME);
+  }
+
+  @Test
+  void the_volume_is_not_full_while_returned_blocks_have_not_reached_their_lender()
+      throws Exception {
+    reserve(3, BLOCKS);
+    commitAll(3);
+    reserve(2, BLOCKS);
+    reserve(2, 50);
+    commitAll(2);
+    reserve(1, (int) free(1));
+    commitAll(1);
+    int returned = (int) free(2);
+    way.delaysReturns = true;
+    giveBack(2);
+
+    for (int id = 1; id <= GROUPS; id++) {
+      assertThat(reserve(id, 1)).as("group %d", id).isEqualTo(BorrowResult.SOON);
+    }
+    way.late.remove().run();
+    assertThat(reserve(1, returned)).isEqualTo(BorrowResult.SOME);
+    assertThat(reserve(1, 1)).isEqualTo(BorrowResult.NONE);
+  }
+
+  @Test
+  void the_volume_is_not_full_while_lent_blocks_have_not_reached_their_borrower() throws Exception {
+    for (int id = 2; id <= GROUPS; id++) {
+      reserve(id, BLOCKS);
+      commitAll(id);
+    }
+    AskLoan all =
+        AskLoan.newBuilder()
+            .setFileSystem(LocalGroup.FILE_SYSTEM)
+            .setBorrower(2)
+            .setBlocks(BLOCKS)
+            .build();
+    assertThat(get(way.lend(new RaftGroupId(1), all)).getRangesList()).isNotEmpty();
+
+    for (int id = 1; id <= GROUPS; id++) {
+      assertThat(reserve(id, 1)).as("group %d", id).isEqualTo(BorrowResult.SOON);
+    }
+    reconcile(2);
+    assertThat(reserve(3, BLOCKS)).isEqualTo(BorrowResult.SOME);
+    assertThat(reserve(3, 1)).isEqualTo(BorrowResult.NONE);
   }
 
   @Test
