@@ -50,6 +50,28 @@ class LostServerDiskTest {
     }
   }
 
+  @Test
+  void it_does_not_vote_when_it_starts_before_the_others() throws Exception {
+    try (LocalCluster cluster = LocalCluster.start(directory, 3, 1)) {
+      cluster.awaitGroups();
+      cluster.stop(BEHIND);
+      cluster.createFileSystem("train");
+      set(cluster, "user.first");
+      cluster.stop(REPLACED);
+      cluster.stop(COMPLETE);
+      Files.move(directory.resolve("server-1"), directory.resolve("lost"));
+
+      cluster.start(REPLACED);
+      cluster.start(BEHIND);
+      TimeUnit.SECONDS.sleep(3); // several elections
+      cluster.start(COMPLETE);
+      try (MetaClient client = cluster.connect("train")) {
+        assertThat(client.xattrNames(InodeId.ROOT)).hasSize(1);
+      }
+      cluster.awaitGroups();
+    }
+  }
+
   private static void set(LocalCluster cluster, String name) throws IOException {
     try (MetaClient client = cluster.connect("train")) {
       client

@@ -18,6 +18,7 @@ import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletionException;
@@ -49,12 +50,23 @@ public record ClusterJoiner(
   private static final long GREET_PAUSE_NANOS = 200_000_000;
 
   /**
-   * Runs the handshake, and returns once this server may take part.
+   * The result of a handshake.
    *
-   * @return whether the cluster already exists
+   * @param isFormed whether this server, or one that responded, belongs to a cluster
+   */
+  public record Handshake(boolean isFormed, List<HostPort> unresponsive) {
+    /** A server stores its cluster's UUID before it hosts a data group, so no file can exist. */
+    boolean provesNewCluster() {
+      return !isFormed && unresponsive.isEmpty();
+    }
+  }
+
+  /**
+   * Runs the handshake, which may be repeated.
+   *
    * @throws IOException with a one-line description of the problem and the fix
    */
-  public boolean handshake() throws IOException {
+  public Handshake handshake() throws IOException {
     if (directory.isJoining() && directory.clusterUuid().isEmpty()) {
       joinCluster();
     }
@@ -63,6 +75,7 @@ public record ClusterJoiner(
       requireStopped(old.get());
     }
     boolean isFormed = !directory.clusterUuid().isEmpty();
+    List<HostPort> unresponsive = new ArrayList<>();
     for (ServerInfo other : servers.others(self.get().getId())) {
       Optional<HelloReply> reply = others.greet(LeaderClient.address(other));
       if (reply.isPresent()) {
@@ -75,10 +88,12 @@ public record ClusterJoiner(
           isFormed = true;
           adoptRaftNames(reply.get());
         }
+      } else {
+        unresponsive.add(LeaderClient.address(other));
       }
     }
     servers.recordSelfReport(self.get());
-    return isFormed;
+    return new Handshake(isFormed, unresponsive);
   }
 
   /**

@@ -71,16 +71,6 @@ public final class EmptyReplicaGuard {
     return awaitOrEmpty(rpc.call(other, RpcMethod.HELLO, hello, HelloReply.class, HELLO_TIMEOUT));
   }
 
-  /** Waits until the existing coordinator group may be started on this server. */
-  public void awaitCoordinator() {
-    while (!coordinatorCommits()) {
-      warnOnce(RaftGroupId.COORDINATOR);
-      if (directory.has(RaftGroupId.COORDINATOR)) {
-        return;
-      }
-    }
-  }
-
   private boolean coordinatorCommits() {
     CoordinateRequest.Builder noOp = // a no-op entry: closes a session that never existed
         CoordinateRequest.newBuilder()
@@ -103,7 +93,12 @@ public final class EmptyReplicaGuard {
             .map(this::greet)
             .allMatch(
                 reply -> reply.isPresent() && !reply.get().getGroupsList().contains(group.value()));
-    if (isNew || isSafeToStart(group)) {
+    return isNew || directory.has(group) || mayRejoin(group);
+  }
+
+  /** Returns whether a member of an existing group may start an empty replica now. */
+  boolean mayRejoin(RaftGroupId group) {
+    if (othersCommit(group)) {
       return true;
     }
     warnOnce(group);
@@ -114,7 +109,7 @@ public final class EmptyReplicaGuard {
    * Returns whether this server may create an empty replica of a group that it is being added to.
    */
   boolean mayJoin(RaftGroupId group) {
-    if (isSafeToStart(group)) {
+    if (directory.has(group) || othersCommit(group)) {
       arriving.remove(group);
       return true;
     }
@@ -122,10 +117,6 @@ public final class EmptyReplicaGuard {
       log.info("group {} is moving to this server: waiting for its leader to respond", group);
     }
     return false;
-  }
-
-  private boolean isSafeToStart(RaftGroupId group) {
-    return directory.has(group) || othersCommit(group);
   }
 
   private boolean othersCommit(RaftGroupId group) {

@@ -20,6 +20,7 @@ import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
+import io.curvefs.metaserver.membership.CoordinatorReplicaStarter;
 import io.curvefs.metaserver.membership.EmptyReplicaGuard;
 import io.curvefs.metaserver.membership.HeartbeatSender;
 import io.curvefs.metaserver.membership.HostedGroups;
@@ -161,19 +162,13 @@ public final class MetaServer implements AutoCloseable {
     LeaderClient leaders = new LeaderClient(rpc, map::members, timer);
     EmptyReplicaGuard rejoining =
         new EmptyReplicaGuard(() -> self(directory), directory, rpc, leaders);
-    boolean isFormed =
+    ClusterJoiner joiner =
         new ClusterJoiner(
-                () -> self(directory), config.join(), directory, servers, rejoining, leaders)
-            .handshake();
+            () -> self(directory), config.join(), directory, servers, rejoining, leaders);
+    ClusterJoiner.Handshake handshake = joiner.handshake();
     ServerInfo self = self(directory);
     if (config.peers().size() == 2) {
-      checkTwoServerCluster(isFormed);
-    }
-    boolean coordinates = !directory.isJoining() || directory.has(RaftGroupId.COORDINATOR);
-    // or no longer has a replica
-    boolean lacksCoordinatorReplica = isFormed && !directory.has(RaftGroupId.COORDINATOR);
-    if (coordinates && lacksCoordinatorReplica && !servers.others(config.id().value()).isEmpty()) {
-      rejoining.awaitCoordinator();
+      checkTwoServerCluster(handshake.isFormed());
     }
 
     SharedRocksDbMemory resources =
@@ -201,11 +196,9 @@ public final class MetaServer implements AutoCloseable {
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
             .toList();
-    if (coordinates) {
-      hosted.ensure(
-          // its leader supplies the members
-          RaftGroupId.COORDINATOR, lacksCoordinatorReplica ? List.of() : raftPeers);
-    }
+    CoordinatorReplicaStarter coordinatorStarter =
+        new CoordinatorReplicaStarter(joiner, handshake, hosted, raftPeers);
+    boolean mustWait = !coordinatorStarter.tryStart();
     for (RaftGroupId known : directory.groups()) { // a non-empty log determines the members
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
@@ -362,7 +355,12 @@ public final class MetaServer implements AutoCloseable {
     moves.start();
     closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();
     maintenance.start();
-    heartbeats.start(closeOnShutdown(scheduler("beat", 1)));
+    ScheduledExecutorService beat = closeOnShutdown(scheduler("beat", 1));
+    if (mustWait) { // heartbeats also start the data groups
+      coordinatorStarter.retry(beat, () -> heartbeats.start(beat), fatal);
+    } else {
+      heartbeats.start(beat);
+    }
     this.leadershipTransfer = leadershipTransfer;
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));

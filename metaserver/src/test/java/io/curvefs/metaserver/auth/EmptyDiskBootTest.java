@@ -1,0 +1,101 @@
+package io.curvefs.metaserver.auth;
+
+import static io.curvefs.metaserver.auth.AuthenticatedServers.await;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** After a power failure, founding servers with empty disks start before the others. */
+@Timeout(120)
+class EmptyDiskBootTest {
+  @TempDir Path directory;
+
+  private AuthenticatedServers servers;
+  private RpcClient client;
+  private boolean open;
+  private String cluster;
+
+  @AfterEach
+  void close() {
+    servers.close();
+  }
+
+  @Test
+  void two_empty_servers_form_no_second_cluster_and_rejoin_when_the_admin_allows_it()
+      throws Exception {
+    formCluster(true);
+    stopAllAndLoseDisks(1, 2);
+
+    start(1, 2, 3);
+    assertThat(hello(1).getReplicasList()).isEmpty();
+    assertThat(hello(2).getReplicasList()).isEmpty();
+
+    Files.createDirectories(servers.data(1).resolve("groups/0"));
+    await(() -> hello(1).getClusterUuid().equals(cluster));
+    await(() -> hello(2).getClusterUuid().equals(cluster));
+    assertThat(hello(1).getReplicasList()).as("the data group still waits").hasSize(1);
+
+    Files.createDirectories(servers.data(1).resolve("groups/1"));
+    awaitDataGroup(1, 2);
+  }
+
+  @Test
+  void the_server_that_generates_the_key_fetches_the_real_one_when_restarted() throws Exception {
+    formCluster(false);
+    stopAllAndLoseDisks(1);
+
+    start(1, 2, 3);
+    servers.stop(1);
+    assertThat(servers.data(1).resolve("groups/0")).doesNotExist();
+
+    start(1);
+    awaitDataGroup(1);
+    assertThat(hello(1).getClusterUuid()).isEqualTo(cluster);
+  }
+
+  private void formCluster(boolean withoutAuthentication) throws Exception {
+    open = withoutAuthentication;
+    servers = new AuthenticatedServers(directory, 3);
+    start(1, 2, 3);
+    client = open ? servers.client(ClientCredentials.none()) : servers.admin(3);
+    awaitDataGroup(1, 2, 3);
+    cluster = hello(3).getClusterUuid();
+  }
+
+  private void start(int... ids) throws IOException {
+    for (int id : ids) {
+      servers.start(id, open, () -> {});
+    }
+  }
+
+  private void stopAllAndLoseDisks(int... ids) throws IOException {
+    for (int id = 1; id <= 3; id++) {
+      servers.stop(id);
+    }
+    for (int id : ids) {
+      Files.move(servers.data(id), directory.resolve("lost-" + id));
+    }
+  }
+
+  private void awaitDataGroup(int... ids) throws Exception {
+    for (int id : ids) {
+      await(() -> hello(id).getGroupsCount() > 0);
+    }
+  }
+
+  private HelloReply hello(int id) throws Exception {
+    return (HelloReply)
+        servers.call(client, id, RpcMethod.HELLO, HelloRequest.getDefaultInstance());
+  }
+}
