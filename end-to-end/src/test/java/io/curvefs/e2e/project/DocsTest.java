@@ -41,6 +41,21 @@ class DocsTest {
   private static final Pattern CLASS =
       Pattern.compile("\\b[A-Z][a-z0-9]+([A-Z][a-z0-9]*)+\\b(?!\\*)");
 
+  private static final Pattern DEVELOPER_PAGE =
+      Pattern.compile("CONTRIBUTING\\.md|docs/(internals/.*|reference/formats\\.md)");
+
+  /** Each step of {@code Type.Nested.member}. A trailing ellipsis or star marks a prefix. */
+  private static final Pattern MEMBER =
+      Pattern.compile("(?<![\\w-])([A-Z][a-z0-9]\\w*)\\.(?=(\\w+)([…*]?))");
+
+  private static final Set<String> JDK_TYPES = Set.of("System", "Process");
+  private static final Pattern TYPE_DECLARATION =
+      Pattern.compile("\\b(?:class|interface|enum|record|message) ([A-Z]\\w*)");
+  private static final Pattern COMMENT_OR_LITERAL =
+      Pattern.compile(
+          "(?s)/\\*.*?\\*/|//[^\n]*|\"{3}.*?\"{3}|\"(?:[^\"\\\\]++|\\\\.)*+\"|'\\\\?.'");
+  private static final Pattern UNQUALIFIED_NAME = Pattern.compile("(?<![\\w.:])\\w+");
+
   /** By their path in the checkout. */
   private static final Map<String, String> PAGES = new TreeMap<>();
 
@@ -120,7 +135,7 @@ class DocsTest {
     Set<String> unknown = new TreeSet<>();
     PAGES.forEach(
         (page, text) -> {
-          if (page.matches("CONTRIBUTING\\.md|docs/(internals/.*|reference/formats\\.md)")) {
+          if (DEVELOPER_PAGE.matcher(page).matches()) {
             all(CODE, text)
                 .flatMap(code -> all(CLASS, code.group(1)))
                 .filter(name -> !words.contains(name.group()))
@@ -128,6 +143,57 @@ class DocsTest {
           }
         });
     assertThat(unknown).isEmpty();
+  }
+
+  @Test
+  void members_named_in_developer_pages_exist_in_their_types() {
+    Map<String, Set<String>> namesByType = namesByType();
+    Set<String> unknown = new TreeSet<>();
+    PAGES.forEach(
+        (page, text) -> {
+          if (DEVELOPER_PAGE.matcher(page).matches()) {
+            all(CODE, text)
+                .flatMap(code -> all(MEMBER, code.group(1)))
+                .filter(member -> !JDK_TYPES.contains(member.group(1)))
+                .filter(member -> !exists(member, namesByType))
+                .forEach(member -> unknown.add(page + ": " + member.group() + member.group(2)));
+          }
+        });
+    assertThat(unknown).isEmpty();
+  }
+
+  private static boolean exists(MatchResult member, Map<String, Set<String>> namesByType) {
+    Set<String> names = namesByType.getOrDefault(member.group(1), Set.of());
+    return member.group(3).isEmpty()
+        ? names.contains(member.group(2))
+        : names.stream().anyMatch(name -> name.startsWith(member.group(2)));
+  }
+
+  /**
+   * Approximates the members of each type by the unqualified names in its Java file or top-level
+   * protobuf definition. Reflection would miss the tests of other modules.
+   */
+  private static Map<String, Set<String>> namesByType() {
+    Map<String, Set<String>> namesByType = new TreeMap<>();
+    SOURCES.forEach(
+        (path, text) -> {
+          if (path.endsWith(".java") || path.endsWith(".proto")) {
+            String code = COMMENT_OR_LITERAL.matcher(text).replaceAll(" ");
+            for (String definition : code.split("\n(?=message |enum )", -1)) {
+              Set<String> names =
+                  all(UNQUALIFIED_NAME, definition)
+                      .map(MatchResult::group)
+                      .collect(Collectors.toSet());
+              all(TYPE_DECLARATION, definition)
+                  .forEach(
+                      type ->
+                          namesByType
+                              .computeIfAbsent(type.group(1), name -> new TreeSet<>())
+                              .addAll(names));
+            }
+          }
+        });
+    return namesByType;
   }
 
   private static Stream<MatchResult> all(Pattern pattern, String text) {
