@@ -11,6 +11,7 @@ import ctypes
 import errno
 import fcntl
 import itertools
+import mmap
 import os
 import random
 import select
@@ -115,6 +116,22 @@ def read_all(descriptor):
     while part := os.pread(descriptor, 1 << 20, len(data)):
         data += part
     return data
+
+
+def read_mapped(descriptor):
+    """The kernel copies from the mapping, so that a failed page fault is an error instead of SIGBUS."""
+    try:
+        mapping = mmap.mmap(descriptor, 0, prot=mmap.PROT_READ)
+    except ValueError:  # the file is empty
+        return b''
+    with mapping, open(os.memfd_create('copy'), 'wb', buffering=0) as copy:
+        try:
+            if copy.write(mapping) == len(mapping):
+                return read_all(copy.fileno())
+        except OSError as error:
+            if error.errno != errno.EFAULT:
+                raise
+    raise OSError(errno.EIO, 'a page fault failed')
 
 
 def write_all(descriptor, data):
@@ -254,6 +271,103 @@ def describe_tree(root):
             'detail': f'{len(paths)} names, {whole_files} whole files'}
 
 
+# Replaced paths. ReplacedPathCheck lists the same cases.
+
+CASES = [(style, call) for call in ('stat', 'mmap', 'unlink', 'truncate', 'chmod', 'mkdir')
+         for style in ('directory', 'file', 'symlink') if (style, call) != ('file', 'mkdir')]
+TARGETS = {'old': b'o' * 100, 'new': b'n' * 200}
+QUIET_NANOS = 13_000_000_000
+
+
+class Trial:
+    """A directory in which one host replaces the name 'live' once, and the next host then makes one call through it.
+
+    A second call would prove little, because the first may refresh the caches. The old target stays reachable as 'old'.
+    The two hosts share a marker file outside the mounts, whose suffix is the state: prepared, due, resolved or replaced.
+    """
+
+    def __init__(self, owner, pool, number, style, call, state=None):
+        self.pool, self.style, self.call, self.state = pool, style, call, state
+        self.root = f'{pool}/{number}'
+        self.marker = f'{Trial.markers(owner)}/{pool}.{number}.{style}.{call}'
+
+    @staticmethod
+    def markers(owner):
+        return f'{os.path.dirname(HISTORY_FILE)}/{owner}.trials'
+
+    @staticmethod
+    def all(owner):
+        """The oldest of each pool comes first."""
+        return [Trial(owner, *name.split('.')) for name in sorted(os.listdir(Trial.markers(owner)))]
+
+    def advance(self, before, after=None):
+        """Changes or removes the marker. Returns False if it was not in the expected state."""
+        try:
+            if after:
+                os.rename(f'{self.marker}.{before}', f'{self.marker}.{after}')
+            else:
+                os.unlink(f'{self.marker}.{before}')
+            return True
+        except FileNotFoundError:
+            return False
+
+    def file(self, name):
+        return f'{self.root}/{name}' + ('' if self.style == 'file' else '/file')
+
+    def prepare(self):
+        with Operation('prepare', self.root) as operation:
+            operation.note(style=self.style)
+            os.mkdir(self.root)
+            for name, data in zip(TARGETS if self.style == 'symlink' else ('live', 'next'), TARGETS.values()):
+                if self.style != 'file':
+                    os.mkdir(f'{self.root}/{name}')
+                with opened(self.file(name), os.O_WRONLY | os.O_CREAT) as descriptor:
+                    write_all(descriptor, data)
+            if self.style == 'symlink':
+                os.symlink('old', f'{self.root}/live')
+                os.symlink('new', f'{self.root}/next')
+            elif self.style == 'file':
+                os.link(self.file('live'), self.file('old'))
+        if not operation.failed:
+            os.symlink(str(now()), f'{self.marker}.prepared')
+
+    def age(self):
+        return now() - int(os.readlink(f'{self.marker}.prepared'))
+
+    def replace(self):
+        with Operation('replace', self.root) as operation:
+            if self.style == 'directory':
+                os.rename(f'{self.root}/live', f'{self.root}/old')
+            os.rename(f'{self.root}/next', f'{self.root}/live')
+        self.advance('resolved', None if operation.failed else 'replaced')
+
+    def resolve(self, kind, call):
+        with Operation(kind, self.root) as operation:
+            operation.note(using=call)
+            try:
+                operation.note(saw=','.join(self.targets_reached(call)) or 'neither')
+            except FileNotFoundError:
+                operation.note(saw='absent')
+
+    def targets_reached(self, call):
+        path = self.file('live')
+        if call == 'stat':
+            size = os.stat(path).st_size
+            return [target for target, data in TARGETS.items() if len(data) == size]
+        if call == 'mmap':
+            with opened(path, os.O_RDONLY) as descriptor:
+                mapped = read_mapped(descriptor)
+            return [target for target, data in TARGETS.items() if data == mapped]
+        change, is_changed = {
+            'unlink': (lambda: os.unlink(path), lambda file: not exists(file)),
+            'truncate': (lambda: os.truncate(path, 1), lambda file: os.stat(file).st_size == 1),
+            'chmod': (lambda: os.chmod(path, 0o700), lambda file: os.stat(file).st_mode & 0o777 == 0o700),
+            'mkdir': (lambda: os.mkdir(f'{path}.d'), lambda file: exists(f'{file}.d')),
+        }[call]
+        change()
+        return [target for target, file in (('old', self.file('old')), ('new', path)) if is_changed(file)]
+
+
 # Operations
 
 def publish(style, name):
@@ -262,21 +376,21 @@ def publish(style, name):
         function(f'{style}/{name}', operation.id)
 
 
-def read(kind, path, describe):
+def read(kind, path, describe, mapped=False):
     with Operation(kind, path) as operation:
         try:
             descriptor = os.open(path, os.O_RDONLY)
         except FileNotFoundError:
             return operation.note(saw='absent')
         try:
-            operation.note(acquired=now())
-            operation.note(**describe(read_all(descriptor)))
+            operation.note(acquired=now(), mapped=mapped)
+            operation.note(**describe(read_mapped(descriptor) if mapped else read_all(descriptor)))
         finally:
             os.close(descriptor)
 
 
-def read_version(style, name):
-    read('read', f'{style}/{name}{STYLES[style][1]}', describe_version)
+def read_version(style, name, mapped=False):
+    read('read', f'{style}/{name}{STYLES[style][1]}', describe_version, mapped)
 
 
 def list_directory(path):
@@ -336,8 +450,10 @@ def walk_trees(host):
 # Roles
 
 def setup():
+    for host in HOSTS:
+        os.mkdir(Trial.markers(host))
     with Operation('setup', '.'):
-        for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch', 'trees']:
+        for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch', 'trees', 'quiet', 'active']:
             os.mkdir(directory)
         for path in LOGS + [f'anchors/{host}' for host in HOSTS]:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
@@ -355,13 +471,13 @@ def publisher():
                 yield 0.25
 
 
-def follower():
+def follower(mapped_share=0):
     """Reopens the file of the previous host as soon as that host has published it."""
     leader = HOSTS[HOSTS.index(HOST) - 1]
     channel = announcements(leader)
     while True:
         if styles := os.read(channel, 1 << 16):
-            read_version(list(STYLES)[styles[-1]], leader)
+            read_version(list(STYLES)[styles[-1]], leader, RANDOM.random() < mapped_share)
         yield 0.04
 
 
@@ -512,6 +628,42 @@ def tree_walker():
         yield 0.5
 
 
+def replacer(pool):
+    """Runs this host's share of the cases in turn. The quiet pool holds a trial of each, so that they age together."""
+    cases = random.Random(f'{SEED} {pool}').sample(CASES, len(CASES))[HOSTS.index(HOST)::len(HOSTS)]
+    size, age = (len(cases), QUIET_NANOS) if pool == 'quiet' else (1, 0)
+    for trial in Trial.all(HOST):
+        if trial.pool == pool:  # a crash may have interrupted its replacement
+            trial.advance('due')
+            trial.advance('resolved')
+    upcoming = itertools.cycle(cases)
+    while True:
+        trials = [trial for trial in Trial.all(HOST) if (trial.pool, trial.state) == (pool, 'prepared')]
+        if len(trials) < size:
+            waiting = {(trial.style, trial.call) for trial in trials}
+            Trial(HOST, pool, now(), *next(case for case in upcoming if case not in waiting)).prepare()
+        elif trials[0].age() >= age:
+            trials[0].advance('prepared', 'due')
+            while not exists(f'{trials[0].marker}.resolved'):
+                yield 0.05
+            trials[0].replace()
+            yield 0.5
+        yield 0.1
+
+
+def resolver():
+    """Keeps the paths of the previous host cached, also during their replacement, and then makes the trial's call."""
+    owner = HOSTS[HOSTS.index(HOST) - 1]
+    for turn in itertools.count():
+        for trial in Trial.all(owner):
+            if trial.advance('replaced'):
+                trial.resolve('use', trial.call)
+            elif trial.state != 'prepared' or turn % 16 == 0:
+                trial.resolve('resolve', 'stat')
+                trial.advance('due', 'resolved')
+        yield 0.05
+
+
 def auditor():
     """Reads everything once."""
     for style, host in itertools.product(STYLES, HOSTS):
@@ -551,6 +703,10 @@ ROLES = {
     'setup': setup,
     'publisher': publisher,
     'follower': follower,
+    'mapping-follower': lambda: follower(mapped_share=0.5),
+    'quiet-replacer': lambda: replacer('quiet'),
+    'active-replacer': lambda: replacer('active'),
+    'resolver': resolver,
     'reader': reader,
     'logger': logger,
     'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),

@@ -18,6 +18,7 @@ final class Checker {
             LogCheck.violations(history),
             LockCheck.violations(history),
             NameCheck.violations(history),
+            ReplacedPathCheck.violations(history),
             TreeCheck.violations(history),
             RestartCheck.violations(history),
             ErrorCheck.violations(history, hostsWithTimeouts))

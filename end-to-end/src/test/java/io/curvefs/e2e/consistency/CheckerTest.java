@@ -4,6 +4,7 @@ import static io.curvefs.e2e.consistency.Violation.Kind.BROKEN_LOCK;
 import static io.curvefs.e2e.consistency.Violation.Kind.CORRUPT_DATA;
 import static io.curvefs.e2e.consistency.Violation.Kind.LOST_WRITE;
 import static io.curvefs.e2e.consistency.Violation.Kind.NOT_EXACTLY_ONCE;
+import static io.curvefs.e2e.consistency.Violation.Kind.STALE_NAME;
 import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
 import static io.curvefs.e2e.consistency.Violation.Kind.UNEXPECTED_ERROR;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -17,13 +18,17 @@ import org.junit.jupiter.api.Test;
 class CheckerTest {
   private static final String LATE = "end=30000000000";
 
-  private static List<Violation.Kind> check(String... lines) {
+  private static History history(String... lines) {
     Stream<String> recorded =
         Stream.of(lines)
             .flatMap(String::lines)
             .map(line -> line.replaceFirst(" (\\S+) (\\S+) ", " host=$1 process=$1 type=$2 key="))
             .map(line -> line.replace(' ', '\t'));
-    return Checker.violations(new History(recorded), Set.of("impatient")).stream()
+    return new History(recorded);
+  }
+
+  private static List<Violation.Kind> check(String... lines) {
+    return Checker.violations(history(lines), Set.of("impatient")).stream()
         .map(Violation::kind)
         .distinct()
         .toList();
@@ -66,6 +71,57 @@ class CheckerTest {
     assertThat(read("recreate", 31, "saw=empty")).containsExactly(CORRUPT_DATA);
     assertThat(read("overwrite", 25, "saw=corrupt")).isEmpty();
     assertThat(read("overwrite", 31, "saw=corrupt")).containsExactly(CORRUPT_DATA);
+  }
+
+  /** The name is replaced between 20 and 30. */
+  private static List<Violation.Kind> resolve(String style, String type, int begin, String saw) {
+    return check(
+        "10 a prepare quiet/1 end=15 style=" + style,
+        "20 a replace quiet/1 end=30",
+        "%d b %s quiet/1 end=%d saw=%s".formatted(begin, type, begin + 1, saw));
+  }
+
+  @Test
+  void a_call_after_a_replacement_reaches_only_the_new_target() {
+    for (String type : List.of("resolve", "use")) {
+      assertThat(resolve("directory", type, 31, "new")).isEmpty();
+      for (String saw : List.of("old", "old,new", "neither", "absent")) {
+        assertThat(resolve("directory", type, 31, saw)).containsExactly(STALE_NAME);
+      }
+    }
+  }
+
+  @Test
+  void a_replaced_name_is_absent_only_between_the_two_renames_of_a_directory() {
+    assertThat(resolve("directory", "resolve", 16, "old")).isEmpty();
+    assertThat(resolve("directory", "resolve", 16, "absent")).containsExactly(STALE_NAME);
+    assertThat(resolve("directory", "resolve", 25, "absent")).isEmpty();
+    assertThat(resolve("symlink", "resolve", 25, "old")).isEmpty();
+    assertThat(resolve("symlink", "resolve", 25, "new")).isEmpty();
+    assertThat(resolve("symlink", "resolve", 25, "absent")).containsExactly(STALE_NAME);
+  }
+
+  private static List<String> missingAfterReplacementAt(int seconds) {
+    return ReplacedPathCheck.missingCases(
+        history(
+            "10 a prepare quiet/1 end=15 style=file",
+            "%d000000020 a replace quiet/1 end=20000000000".formatted(seconds),
+            "21000000000 b use quiet/1 using=chmod saw=new " + LATE));
+  }
+
+  @Test
+  void a_directory_counts_as_quiet_or_active_by_its_recorded_age() {
+    assertThat(missingAfterReplacementAt(1)).hasSize(33).doesNotContain("active file chmod");
+    assertThat(missingAfterReplacementAt(11)).hasSize(34);
+    assertThat(missingAfterReplacementAt(13)).hasSize(33).doesNotContain("quiet file chmod");
+  }
+
+  @Test
+  void a_page_fault_may_fail_only_while_the_file_is_overwritten() {
+    assertThat(read("overwrite", 25, "mapped=True error=EIO")).isEmpty();
+    assertThat(read("overwrite", 31, "mapped=True error=EIO")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(read("overwrite", 25, "mapped=False error=EIO")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(read("rename", 25, "mapped=True error=EIO")).containsExactly(UNEXPECTED_ERROR);
   }
 
   @Test

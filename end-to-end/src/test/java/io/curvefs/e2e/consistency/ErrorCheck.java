@@ -24,6 +24,7 @@ final class ErrorCheck {
         .filter(one -> !(isEio(one) && hostsWithTimeouts.contains(one.host())))
         .filter(one -> !RestartCheck.lostUnflushedData(history, restarts, one))
         .filter(one -> !lostLock(history, one) && !lostRemovedFile(history, one))
+        .filter(one -> !mappedTruncatedFile(history, one))
         .map(one -> new Violation(UNEXPECTED_ERROR, one, one.has("end") ? "failed" : "hung"));
   }
 
@@ -33,6 +34,14 @@ final class ErrorCheck {
 
   private static boolean interrupted(Operation crash, Operation failed) {
     return crash.host().equals(failed.host()) && crash.overlaps(failed);
+  }
+
+  /** A page fault fails beyond the end of a file, as on a local disk. */
+  private static boolean mappedTruncatedFile(History history, Operation failed) {
+    return failed.isMapped()
+        && isEio(failed)
+        && failed.directory().equals("overwrite")
+        && history.on(failed.key(), "publish").anyMatch(failed::overlaps);
   }
 
   /** The holder's session expired, and another host took the lock. */

@@ -58,8 +58,13 @@ final class History {
   Map<String, Long> counts() {
     return all()
         .filter(Operation::succeeded)
-        .map(one -> one.type().equals("publish") ? "publish-" + one.directory() : one.type())
+        .flatMap(History::countedAs)
         .collect(groupingBy(name -> name, TreeMap::new, counting()));
+  }
+
+  private static Stream<String> countedAs(Operation one) {
+    String type = one.type().equals("publish") ? "publish-" + one.directory() : one.type();
+    return one.isMapped() ? Stream.of(type, "mapped-" + type) : Stream.of(type);
   }
 
   /** The number of failed operations by host, type and errno. */

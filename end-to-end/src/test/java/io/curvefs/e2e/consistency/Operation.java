@@ -47,6 +47,11 @@ record Operation(long begin, Map<String, String> fields) {
     return has("end") && !has("error");
   }
 
+  /** Whether a read went through a mapping. */
+  boolean isMapped() {
+    return text("mapped").equals("True");
+  }
+
   boolean precedes(Operation other) {
     return end() < other.begin;
   }

@@ -136,8 +136,8 @@ final class Run implements AutoCloseable {
         });
   }
 
-  private void awaitNone(String what, Function<History, List<?>> outstanding)
-      throws InterruptedException {
+  /** Waits until nothing is outstanding in the history. */
+  void awaitNone(String what, Function<History, List<?>> outstanding) throws InterruptedException {
     long start = System.nanoTime();
     List<?> left;
     do {

@@ -26,6 +26,7 @@ final class Testbed implements AutoCloseable {
 
   private final Network network;
   private final List<String> metaservers;
+  private final List<String> environment;
   private final Path directory;
   private final Map<String, Node> servers = new LinkedHashMap<>();
   private int fileSystems;
@@ -40,6 +41,12 @@ final class Testbed implements AutoCloseable {
    * @param metaservers the first of {@link #METASERVERS}; one is enough if only mounts fail
    */
   Testbed(Network network, List<String> metaservers) throws IOException {
+    this(network, metaservers, List.of());
+  }
+
+  /** Starts the servers with NAME=VALUE variables, which the mounts also get. */
+  Testbed(Network network, List<String> metaservers, List<String> environment) throws IOException {
+    this.environment = environment;
     this.network = network;
     this.metaservers = metaservers;
     directory = Files.createTempDirectory("curvefs-consistency");
@@ -82,7 +89,8 @@ final class Testbed implements AutoCloseable {
     return line(
         network.launcher(host),
         List.of("env", "XDG_CONFIG_HOME=" + directory.resolve("config")),
-        "AWS_EC2_METADATA_DISABLED=true");
+        "AWS_EC2_METADATA_DISABLED=true",
+        environment);
   }
 
   String metaserverAddresses() {

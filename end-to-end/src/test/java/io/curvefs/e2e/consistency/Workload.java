@@ -22,13 +22,16 @@ final class Workload {
   private static final List<String> ROLES =
       List.of(
           "publisher",
-          "follower",
+          "mapping-follower",
           "reader",
           "logger",
           "positioned-logger",
           "flock",
           "fcntl",
           "namer");
+
+  private static final List<String> PATH_ROLES =
+      List.of("quiet-replacer", "active-replacer", "resolver");
 
   private static final boolean CAN_CLONE = Storage.CHOSEN == Storage.BUCKET;
 
@@ -42,6 +45,7 @@ final class Workload {
           entry("publish-recreate", 10),
           entry("publish-overwrite", 10),
           entry("read", 200),
+          entry("mapped-read", 30),
           entry("append", 60),
           entry("sync", 15),
           entry("read-log", 40),
@@ -67,6 +71,7 @@ final class Workload {
     start(run);
     List<String> treeRoles = List.of(CAN_CLONE ? "tree-cloner" : "tree-copier", "tree-walker");
     run.hosts().forEach(host -> run.client(host).work(treeRoles));
+    run.hosts().forEach(host -> run.client(host).work(PATH_ROLES));
     run.awaitProgress(Map.of());
     for (Schedule.Step step : steps) {
       Thread.sleep(MILLIS_BETWEEN_STEPS);
@@ -75,6 +80,7 @@ final class Workload {
       step.faults().forEach(run::repair);
     }
     run.awaitProgress(MINIMUMS);
+    run.awaitNone("replaced paths not exercised", ReplacedPathCheck::missingCases);
     run.workers().stop();
     run.audit(ClientHost::kill);
   }
