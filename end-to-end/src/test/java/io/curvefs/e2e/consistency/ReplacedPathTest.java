@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Close-to-open consistency of paths: an open follows the names as they are when it begins. */
+/** A call follows the names as they are when it begins. */
 @Timeout(300)
 @Tag("extended")
 class ReplacedPathTest {
@@ -84,7 +84,7 @@ class ReplacedPathTest {
 
   /** Directories near the root go to other Raft groups than their parents, in transactions. */
   @Test
-  void validating_paths_through_new_directories_costs_no_request_per_file() throws IOException {
+  void resolving_paths_through_new_directories_costs_no_request_per_file() throws IOException {
     Mount alone = SharedCluster.get().mount(SharedCluster.newFileSystem());
     Predicate<String> lookups = "curvefs.meta.requests{operation=LOOKUP}"::equals;
     AtomicInteger trees = new AtomicInteger();
@@ -119,10 +119,7 @@ class ReplacedPathTest {
   @ParameterizedTest
   @MethodSource("ways")
   void an_open_sees_what_another_host_has_just_published(String way) throws IOException {
-    // A mount of its own: in the retry period after an earlier case it would cache no name.
-    Mount fresh = SharedCluster.get().mount(fileSystem, "cache_size=0");
-    publish(fresh.root(), way, way);
-    fresh.unmount();
+    publish(reader.root(), way, way);
   }
 
   @Test
@@ -147,8 +144,6 @@ class ReplacedPathTest {
     try {
       Await.until(
           "the mount", Duration.ofMinutes(1), () -> Shell.run("mountpoint", root).exit() == 0);
-      // First, before any retry period: Linux queues the threads' lookups of the same new name.
-      publish(root, "namespaced-queued", "new_name_in_directory");
       String fromRenamedDirectory =
           "mkdir cwd; cd %1$s/cwd; mv %2$s/cwd %2$s/cwd-moved; echo a > new; echo b > other; cat *";
       assertThat(Shell.bash(writer.root(), fromRenamedDirectory.formatted(root, writer.root())))
@@ -163,21 +158,29 @@ class ReplacedPathTest {
   }
 
   @Test
-  void a_cached_name_is_validated_even_if_the_names_below_it_are_not_cached() {
-    Mount fresh = SharedCluster.get().mount(fileSystem, "cache_size=0", "entry_timeout=8");
+  void the_kernel_caches_a_quiet_tree_and_no_call_reaches_it_once_it_is_replaced() {
+    Shell.bash(
+        writer.root(),
+        "mkdir -p quiet/{work,next}; echo old > quiet/work/shard; echo newer > quiet/next/shard");
+    Path quiet = reader.path("quiet");
+    String lookups = "curvefs.fuse.operations{operation=LOOKUP}";
+    Await.until(
+        "ten listings with stat calls that the kernel serves itself",
+        Duration.ofMinutes(1),
+        () -> {
+          double before = reader.counted(lookups);
+          Shell.bash(
+              quiet, "sleep 0.5; for i in {1..10}; do for f in work/*; do test -s $f; done; done");
+          return reader.counted(lookups) - before < 5;
+        });
     String script =
         """
-        mkdir -p mixed/top/{latest,next}/sub mixed/other; cd mixed; r=%s/mixed
-        echo new > top/next/sub/model; echo 1 > other/file; cat $r/other/file
-        sleep 4 # 'top' can be leased again
-        echo 2 > other/tmp; mv other/tmp other/file; cat $r/other/file # starts a retry period
-        echo old > top/latest/sub/model; cat $r/top/latest/sub/model
-        mv top/latest top/previous; mv top/next top/latest; cat $r/top/latest/sub/model
+        test -s work/shard; (cd %s; mv work done; mv next work)
+        stat -c %%s work/shard; chmod 600 work/shard; truncate -s 0 work/shard; rm work/shard; mkdir work/sub
+        ls work; ls done; cat done/shard
         """;
-
-    assertThat(Shell.bash(writer.root(), script.formatted(fresh.root())))
-        .isEqualTo("1\n2\nold\nnew\n");
-    fresh.unmount();
+    assertThat(Shell.bash(quiet, script.formatted(writer.path("quiet"))))
+        .isEqualTo("6\nsub\nshard\nold\n");
   }
 
   @Test

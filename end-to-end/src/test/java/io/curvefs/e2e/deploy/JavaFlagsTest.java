@@ -46,7 +46,7 @@ class JavaFlagsTest {
   void the_heap_grows_with_the_files_that_a_mount_may_cache() {
     assertThat(mount("", "known_files=1000")).contains("-Xmx768m");
     assertThat(mount("", "known_files=6500000")).contains("-Xmx1721m");
-    assertThat(mount("", "known_files=1500000,entry_timeout=60")).contains("-Xmx1197m");
+    assertThat(mount("", "known_files=1500000,entry_timeout=60")).contains("-Xmx768m");
     assertThat(mount("", "known_files=1,cache_size=1T,cache_files=2000000")).contains("-Xmx911m");
 
     List<String> defaults = mount("", "cache_size=200GiB");

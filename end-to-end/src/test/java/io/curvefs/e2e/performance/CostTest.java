@@ -39,7 +39,9 @@ class CostTest {
   @BeforeAll
   static void mount() throws IOException {
     mount = SharedCluster.get().mount(SharedCluster.newFileSystem(), LONG_TIMEOUTS);
-    other = SharedCluster.get().mount(mount.fileSystem(), LONG_TIMEOUTS);
+    other =
+        SharedCluster.get()
+            .mount(mount.fileSystem(), LONG_TIMEOUTS[0], LONG_TIMEOUTS[1], "open_cache=3600");
     Files.createFile(mount.path("admits-the-session"));
   }
 
@@ -168,7 +170,8 @@ class CostTest {
   @Test
   void looking_at_the_names_of_a_listing_slowly_asks_for_many_at_once() throws IOException {
     makeFiles(300, "slow");
-    Mount usual = SharedCluster.get().mount(mount.fileSystem());
+    // The files are too new for a lease, so by default the leader would resolve each name.
+    Mount usual = SharedCluster.get().mount(mount.fileSystem(), "open_cache=1");
     try {
       double before = usual.counted(Mount.METADATA);
       Shell.bash(

@@ -66,6 +66,10 @@ final class CacheExpiry {
     return leases.isHeld(value.epoch);
   }
 
+  boolean staysLeased(CachedValue value, long nanos) {
+    return leases.isHeld(value.epoch, nanos);
+  }
+
   boolean isFresh(CachedValue value) {
     return isLeased(value) || (!value.isRecalled && value.freshUntil - now() > 0);
   }

@@ -10,6 +10,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -46,6 +47,7 @@ final class DirectoryListingCache {
   /** The number of change counters, which directories share by hash. */
   private static final int STRIPES = 1024;
 
+  private final MetaOptions options;
   private final CacheSpace space;
   private final CacheExpiry expiry;
   private final long entryNanos;
@@ -59,6 +61,7 @@ final class DirectoryListingCache {
   }
 
   DirectoryListingCache(MetaOptions options, CacheSpace space, CacheExpiry expiry) {
+    this.options = options;
     this.space = space;
     this.expiry = expiry;
     this.entryNanos = options.entryTimeout().toNanos();
@@ -140,7 +143,15 @@ final class DirectoryListingCache {
     }
     ListingState listing = expiry.listingOf(dentry);
     expiry.touch(listing);
-    return new LookupResult(dentry.childId(), listing, expiry.isLeased(dentry));
+    boolean isLeased = expiry.isLeased(dentry);
+    return new LookupResult(
+        dentry.childId(), listing, isLeased, isLeased || mayResolveUnleased(dentry));
+  }
+
+  private boolean mayResolveUnleased(CachedDentry dentry) {
+    long timeout = options.unleasedNameTimeout(dentry.type == FileType.REGULAR_VALUE).toNanos();
+    long age = expiry.now() - (dentry.freshUntil - entryNanos);
+    return dentry.child == 0 || timeout == entryNanos || age < timeout;
   }
 
   /** See {@link CachedDirectory#page}. */

@@ -36,9 +36,6 @@ final class DirectoryReader {
   /** Whether responses stay valid for a long time even without a lease. */
   private final boolean hasLongTimeouts;
 
-  /** Whether only leased attributes prove that an inode is unchanged. */
-  private final boolean needsLeases;
-
   /** Whether opens can be served from the cache. */
   private final boolean cachesOpens;
 
@@ -53,7 +50,7 @@ final class DirectoryReader {
     this.meta = meta;
     this.cache = cache;
     this.hasLongTimeouts = options.hasLongTimeouts();
-    this.needsLeases = options.validatesWholePaths();
+
     this.isRemoved = isRemoved;
     this.names = cache.directories();
     this.cachesOpens = options.leases() || !options.openCache().isZero();
@@ -70,12 +67,9 @@ final class DirectoryReader {
     if (slow != null) {
       listFrom(parent, name, slow);
     }
-    MetadataCache.LookupResult known = names.find(parent, name);
-    if (known == null) {
-      known = cache.leasedName(parent, name);
-      if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
-        known = names.find(parent, name);
-      }
+    MetadataCache.LookupResult known = cache.resolve(parent, name);
+    if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
+      known = cache.resolve(parent, name);
     }
     if (known == null) {
       return fetchChild(parent, name);
@@ -92,38 +86,6 @@ final class DirectoryReader {
       fetchWithSiblings(known.child(), known.listing(), meta.operationTimeout());
     }
     return known.child();
-  }
-
-  /** See {@link NamespaceClient#versionWithName}. */
-  long versionWithName(InodeId parent, ByteString name, Attributes child) {
-    MetadataCache.LookupResult found = cache.leasedName(parent, name);
-    return found != null && child.id().equals(found.child())
-        ? child.version()
-        : cache.versionWithName(parent, name, child.id());
-  }
-
-  /**
-   * See {@link NamespaceClient#resolvesTo}. An inode's version increases when one of its links is
-   * removed.
-   */
-  boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
-      throws ErrorCodeException {
-    MetadataCache.LookupResult found = cache.leasedName(parent, name);
-    if (found != null) {
-      return child.equals(found.child());
-    }
-    Attributes now = needsLeases ? cache.leasedAttributes(child) : cache.lastAttributes(child);
-    if (now != null && now.nlink() > 0 && version != 0 && now.version() == version) {
-      return true;
-    }
-    try {
-      return fetchChild(parent, name).equals(child);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.ENOENT || e.errorCode() == ErrorCode.ESTALE) {
-        return false;
-      }
-      throw e;
-    }
   }
 
   /**

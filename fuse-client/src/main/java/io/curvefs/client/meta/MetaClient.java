@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MutationSender.MutationCall;
 import io.curvefs.client.meta.MutationSender.MutationResult;
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
@@ -79,6 +80,7 @@ public final class MetaClient implements AutoCloseable {
   private final SessionKeeper sessions;
   private final OpenFileTracker openFiles;
   private final OpenFileReporter reporter;
+  private final KernelNameTracker kernelNames;
   private final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(LeaseClock::nanos);
 
   /** Null if this client does not use leases. */
@@ -113,7 +115,13 @@ public final class MetaClient implements AutoCloseable {
     this.leaders = new LeaderClient(rpc, routes::members, timer);
     this.requests = new MetaRequestMetrics(registry);
     this.openFiles = new OpenFileTracker(state);
-    this.reporter = new OpenFileReporter(leaders, routes, openFiles, requests, leases, state);
+    this.kernelNames =
+        new KernelNameTracker(
+            LeaseClock::nanos,
+            Math.max(options.knownFiles() / 2, MetaOptions.KNOWN_FILES),
+            state.origin() != MountState.Origin.MOUNT);
+    this.reporter =
+        new OpenFileReporter(leaders, routes, openFiles, requests, leases, kernelNames, state);
     this.sessions =
         new SessionKeeper(
             leaders,
@@ -236,6 +244,11 @@ public final class MetaClient implements AutoCloseable {
 
   MetadataReadLeaseTracker leases() {
     return leases;
+  }
+
+  /** Returns null unless all metaservers wait for the names that kernels cache. */
+  @Nullable KernelNameTracker kernelNames() {
+    return routes.current().getKernelNames() ? kernelNames : null;
   }
 
   /** Registers a cache for as long as this client exists, unless it uses no leases. */

@@ -73,14 +73,18 @@ public record MetaOptions(
   }
 
   /**
-   * Whether an open validates the directories and symbolic links on its path, and not only the
-   * file's own name. Without leases that would cost a request for each of them, and long timeouts
-   * declare that the tree does not change.
+   * Returns how long a name may be resolved from a cache without a lease; zero by default. A file's
+   * name is part of close-to-open consistency, so only {@code open_cache} lets it be stale. The
+   * names on the way to it may also be stale if the mount has no leases, which would cost a request
+   * for each, or if long timeouts declare that the tree does not change.
    */
-  public boolean validatesWholePaths() {
+  public Duration unleasedNameTimeout(boolean isRegularFile) {
+    if (isRegularFile) {
+      return openCache.compareTo(entryTimeout) < 0 ? openCache : entryTimeout;
+    }
     boolean longTimeouts =
         attributeTimeout.compareTo(LONG_TIMEOUT) >= 0 && entryTimeout.compareTo(LONG_TIMEOUT) >= 0;
-    return leases && openCache.isZero() && !longTimeouts;
+    return leases && openCache.isZero() && !longTimeouts ? Duration.ZERO : entryTimeout;
   }
 
   /**

@@ -45,9 +45,6 @@ public final class MetadataCache {
   private final long entryNanos;
   private final long openNanos;
 
-  /** Whether only leased attributes prove that an inode is unchanged. */
-  private final boolean needsLeases;
-
   private final CacheSpace space;
   private final CacheExpiry expiry;
   private final InodeMap<CachedInode> inodes;
@@ -70,7 +67,7 @@ public final class MetadataCache {
     this.attributeNanos = options.attributeTimeout().toNanos();
     this.entryNanos = options.entryTimeout().toNanos();
     this.openNanos = options.openCache().toNanos();
-    this.needsLeases = options.validatesWholePaths();
+
     this.space = new CacheSpace(options.knownFiles(), FILE_BYTES);
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeMap<>(space, CachedInode::encode, CachedInode::new, null);
@@ -148,8 +145,20 @@ public final class MetadataCache {
    * A cached lookup result.
    *
    * @param isLeased whether a lease guarantees that it is current
+   * @param mayResolve whether it is leased or within {@link MetaOptions#unleasedNameTimeout};
+   *     otherwise it only tells what the name has recently led to
    */
-  record LookupResult(@Nullable InodeId child, @Nullable ListingState listing, boolean isLeased) {}
+  record LookupResult(
+      @Nullable InodeId child,
+      @Nullable ListingState listing,
+      boolean isLeased,
+      boolean mayResolve) {}
+
+  /** Returns the result that a path walk may use, or null if the leader must be asked. */
+  @Nullable LookupResult resolve(InodeId parent, ByteString name) {
+    LookupResult known = directories.find(parent, name);
+    return known != null && known.mayResolve ? known : leasedName(parent, name);
+  }
 
   /**
    * Returns the lookup result, or null unless a lease on the directory or on the child inode covers
@@ -158,7 +167,7 @@ public final class MetadataCache {
   @Nullable LookupResult leasedName(InodeId parent, ByteString name) {
     CachedDentry known = directories.peek(parent, name);
     return known != null && (expiry.isLeased(known) || isChildUnchanged(known))
-        ? new LookupResult(known.childId(), null, true)
+        ? new LookupResult(known.childId(), null, true, true)
         : null;
   }
 
@@ -172,10 +181,17 @@ public final class MetadataCache {
     return child == null ? null : inodes.get(child);
   }
 
-  /** See {@link NamespaceClient#versionWithName}. */
-  long versionWithName(InodeId parent, ByteString name, InodeId child) {
+  /** Whether a name leads to an inode whose lease does not expire within the given time. */
+  boolean staysLeased(InodeId parent, ByteString name, InodeId child, long nanos) {
+    CachedInode inode = inodes.get(child);
+    if (inode == null || !expiry.staysLeased(inode, nanos)) {
+      return false;
+    }
     CachedDentry known = directories.peek(parent, name);
-    return known != null && known.child == child.value() ? known.childVersion : 0;
+    return known != null
+        && known.child == child.value()
+        && ((known.childVersion != 0 && known.childVersion == inode.version)
+            || expiry.isLeased(known));
   }
 
   /** Whether a cached entry resolves to the inode. Does not count as a use of the entry. */
@@ -321,7 +337,7 @@ public final class MetadataCache {
       @Nullable Attributes inResponse,
       MetaClient.ReadResponse response,
       long requestSequence) {
-    if (inResponse != null && (!needsLeases || response.leased(child) != null)) {
+    if (inResponse != null && response.leased(child) != null) {
       return inResponse.version();
     }
     CachedInode known = inodes.get(child);

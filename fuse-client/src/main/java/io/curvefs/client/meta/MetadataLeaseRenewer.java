@@ -52,6 +52,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   /** The pause when no lease is granted because a metaserver runs an older version. */
   private static final int NO_LEASE_PAUSE_MILLIS = 1000;
 
+  private static final KeepOpenReply NO_RECALL = KeepOpenReply.getDefaultInstance();
+
   private final MetadataReadLeaseTracker leases;
   private final LeaderClient leaders;
   private final OpenFileReporter reporter;
@@ -88,13 +90,13 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     if (!groups.contains(group) && groups.add(group)) {
       reporter.markUsed(group);
       awaitingLease.add(group);
-      poll(group, 0);
+      poll(group, NO_RECALL);
     }
   }
 
-  private void pollLater(RaftGroupId group, long acknowledgedRecall, int pauseMillis) {
+  private void pollLater(RaftGroupId group, KeepOpenReply recall, int pauseMillis) {
     try {
-      timer.schedule(() -> poll(group, acknowledgedRecall), pauseMillis, TimeUnit.MILLISECONDS);
+      timer.schedule(() -> poll(group, recall), pauseMillis, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
       // already closed
     }
@@ -103,15 +105,15 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   /**
    * Sends one poll.
    *
-   * @param acknowledgedRecall see {@code KeepOpenRequest.forgotten}
+   * @param recall the response whose recalls the poll acknowledges
    */
-  private void poll(RaftGroupId group, long acknowledgedRecall) {
+  private void poll(RaftGroupId group, KeepOpenReply recall) {
     SessionKeeper.ClientSession session = sessions.currentNow();
     if (closed) {
       return;
     }
     if (session == null) {
-      pollLater(group, acknowledgedRecall, FAILED_PAUSE_MILLIS);
+      pollLater(group, recall, FAILED_PAUSE_MILLIS);
       return;
     }
     leases.useSession(session.id);
@@ -120,9 +122,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     boolean isFirstLease = awaitingLease.contains(group);
     KeepOpenRequest request =
         reporter
-            .request(session, group)
+            .acknowledgement(session, group, recall)
             .setWaitMillis(isFirstLease ? 1 : WAIT_MILLIS)
-            .setForgotten(acknowledgedRecall)
             .build();
     call(group, request)
         .whenComplete(
@@ -134,7 +135,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                     .sendFullReport(session, group, reply.getTerm(), Deadline.in(POLL_TIMEOUT))
                     .whenComplete(
                         (told, untold) ->
-                            pollLater(group, 0, untold == null ? 0 : FAILED_PAUSE_MILLIS));
+                            pollLater(group, NO_RECALL, untold == null ? 0 : FAILED_PAUSE_MILLIS));
               } else {
                 reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
                 if (reply.getLeaseMillis() > 0) {
@@ -163,15 +164,15 @@ final class MetadataLeaseRenewer implements AutoCloseable {
 
   private void onResponse(
       RaftGroupId group, SessionKeeper.ClientSession session, KeepOpenReply reply, long nanos) {
-    long acknowledgedRecall = reply.getForgetNumber();
+
     if (reply.getLease() == 0) {
-      pollLater(group, acknowledgedRecall, NO_LEASE_PAUSE_MILLIS);
+      pollLater(group, reply, NO_LEASE_PAUSE_MILLIS);
     } else if (reply.getForgetCount() > 0) {
-      acknowledgeRecall(group, session, acknowledgedRecall);
+      acknowledgeRecall(group, session, reply);
     } else if (nanos < TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS)) {
-      pollLater(group, acknowledgedRecall, PAUSE_MILLIS);
+      pollLater(group, reply, PAUSE_MILLIS);
     } else {
-      poll(group, acknowledgedRecall);
+      poll(group, reply);
     }
   }
 
@@ -181,17 +182,17 @@ final class MetadataLeaseRenewer implements AutoCloseable {
    * cache.
    */
   private void acknowledgeRecall(
-      RaftGroupId group, SessionKeeper.ClientSession session, long number) {
+      RaftGroupId group, SessionKeeper.ClientSession session, KeepOpenReply recall) {
     if (!files.hasUnreportedOpens()) {
-      poll(group, number);
+      poll(group, recall);
       return;
     }
     reporter
-        .reportLocalOpens(session, group, number, Deadline.in(POLL_TIMEOUT))
+        .reportLocalOpens(session, group, recall, Deadline.in(POLL_TIMEOUT))
         .whenComplete(
             (told, failure) -> {
               if (failure == null) {
-                poll(group, number);
+                poll(group, recall);
               } else {
                 failed(group, session, failure);
               }
@@ -205,7 +206,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     }
     log.debug(
         "cannot get a lease from group {}: {}", group, RpcErrors.unwrap(failure).getMessage());
-    pollLater(group, 0, FAILED_PAUSE_MILLIS);
+    pollLater(group, NO_RECALL, FAILED_PAUSE_MILLIS);
   }
 
   @Override

@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -107,20 +108,22 @@ public final class NamespaceClient {
     return cache.leasedName(parent, name) != null;
   }
 
-  /** A version of an inode at which it had this name, or 0 if none is known. Sends no request. */
-  public long versionWithName(InodeId parent, ByteString name, Attributes child) {
-    return directories.versionWithName(parent, name, child);
+  /**
+   * Extends the lease on a name to the kernel's cache. Sends no request.
+   *
+   * @return whether no other mount can change the name within {@link
+   *     KernelNameTracker#LIFETIME_NANOS}
+   */
+  public boolean pinName(InodeId parent, ByteString name, InodeId child) {
+    KernelNameTracker tracker = meta.kernelNames();
+    return tracker != null
+        && tracker.add(child)
+        && cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
   }
 
-  /**
-   * Whether a name currently resolves to an inode. Sends a request only if both the directory and
-   * the inode may have changed.
-   *
-   * @param version see {@link #versionWithName}
-   */
-  public boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
-      throws ErrorCodeException {
-    return directories.resolvesTo(parent, name, child, version);
+  /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
+  public @Nullable Attributes leasedAttributes(InodeId inode) {
+    return cache.leasedAttributes(inode);
   }
 
   /** Invalidates a cached entry and its directory's cached listing. */

@@ -1,5 +1,6 @@
 package io.curvefs.client.meta;
 
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -47,6 +48,7 @@ final class OpenFileReporter {
   private final OpenFileTracker files;
   private final MetaRequestMetrics requests;
   private final MetadataReadLeaseTracker leases;
+  private final KernelNameTracker kernelNames;
 
   /** Groups that have or may have admitted the session. Their leaders wait for its report. */
   private final Set<RaftGroupId> groups = ConcurrentHashMap.newKeySet();
@@ -72,6 +74,7 @@ final class OpenFileReporter {
       OpenFileTracker files,
       MetaRequestMetrics requests,
       MetadataReadLeaseTracker leases,
+      KernelNameTracker kernelNames,
       MountState state) {
     this.state = state;
     for (StateRecord group : state.inherited(RecordKind.USED_GROUP)) {
@@ -82,6 +85,7 @@ final class OpenFileReporter {
     this.files = files;
     this.requests = requests;
     this.leases = leases;
+    this.kernelNames = kernelNames;
   }
 
   void markUsed(RaftGroupId group) {
@@ -156,7 +160,12 @@ final class OpenFileReporter {
     leases.useSession(session.id);
     leases.release(group, term << LEASE_TERM_SHIFT);
     files.beginFullReport();
-    return send(group, fullReport(session, group).setLeaseTermMin(term), deadline)
+    return send(
+            group,
+            fullReport(session, group)
+                .setLeaseTermMin(term)
+                .setKernelNamesMillis(kernelNames.millisLeft()),
+            deadline)
         .whenComplete(
             (reply, failure) -> {
               files.endFullReport();
@@ -170,18 +179,15 @@ final class OpenFileReporter {
   /**
    * Reports files opened from the cache to a group's leader.
    *
-   * @param acknowledgedRecall see {@code KeepOpenRequest.forgotten}
+   * @param recall see {@link #acknowledgement}
    */
   CompletableFuture<KeepOpenReply> reportLocalOpens(
       SessionKeeper.ClientSession session,
       RaftGroupId group,
-      long acknowledgedRecall,
+      KeepOpenReply recall,
       Deadline deadline) {
     List<OpenInode> held = byGroup(files.beginOpenReport()).getOrDefault(group, List.of());
-    return send(
-            group,
-            request(session, group).addAllOpened(held).setForgotten(acknowledgedRecall),
-            deadline)
+    return send(group, acknowledgement(session, group, recall).addAllOpened(held), deadline)
         .whenComplete((reply, failure) -> files.endOpenReport(failure == null ? held : List.of()));
   }
 
@@ -220,8 +226,27 @@ final class OpenFileReporter {
     return byGroup;
   }
 
+  /**
+   * Returns a request that acknowledges the recalls in a response, whose leases must have ended,
+   * and reports those of their inodes that the kernel may still reach by a cached name.
+   */
+  KeepOpenRequest.Builder acknowledgement(
+      SessionKeeper.ClientSession session, RaftGroupId group, KeepOpenReply recall) {
+    KeepOpenRequest.Builder request =
+        request(session, group).setForgotten(recall.getForgetNumber());
+    for (long inode : recall.getForgetList()) {
+      int millis = kernelNames.millisLeft(new InodeId(inode));
+      if (millis > 0) {
+        request
+            .addKernelNames(inode)
+            .setKernelNamesMillis(Math.max(millis, request.getKernelNamesMillis()));
+      }
+    }
+    return request;
+  }
+
   /** Returns an empty report request. */
-  KeepOpenRequest.Builder request(SessionKeeper.ClientSession session, RaftGroupId group) {
+  private KeepOpenRequest.Builder request(SessionKeeper.ClientSession session, RaftGroupId group) {
     return KeepOpenRequest.newBuilder()
         .setTarget(target(session, group))
         .setTerm(term(session, group));

@@ -205,7 +205,6 @@ public final class MountProcess implements AutoCloseable {
               new FuseOptions(
                   spec.display(),
                   options.meta().attributeTimeout(),
-                  options.meta().entryTimeout(),
                   options.meta().negativeTimeout(),
                   options.readOnly(),
                   options.noOpen(),

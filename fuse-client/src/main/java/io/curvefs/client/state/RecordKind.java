@@ -64,8 +64,8 @@ public enum RecordKind {
   DIRECTORY_HASHES(19),
 
   /**
-   * Bytes, for an entry that the kernel may have cached: a serial number, parent, child, a version
-   * of the child with this name, the timeout in nanoseconds (64 bits each), and the name.
+   * An entry that the kernel may have cached. Only workers of release 01bde676 write it; their
+   * successor removes it.
    */
   KERNEL_DENTRY(20),
 

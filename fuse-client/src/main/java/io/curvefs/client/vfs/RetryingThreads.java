@@ -7,7 +7,6 @@ import com.github.benmanes.caffeine.cache.Scheduler;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,7 +20,7 @@ final class RetryingThreads {
   private final Cache<Integer, StateRecord> threads =
       Caffeine.newBuilder()
           .maximumSize(THREADS_MAX)
-          .expireAfterWrite(CloseToOpenNameResolver.RETRY_PERIOD)
+          .expireAfterWrite(NameResolver.RETRY_PERIOD)
           .scheduler(Scheduler.systemScheduler())
           .executor(Runnable::run)
           .removalListener(
@@ -53,7 +52,7 @@ final class RetryingThreads {
         && (thread == 0 || threads.asMap().remove(thread) != null);
   }
 
-  Set<Integer> all() {
-    return Set.copyOf(threads.asMap().keySet());
+  boolean isEmpty() {
+    return threads.asMap().isEmpty();
   }
 }

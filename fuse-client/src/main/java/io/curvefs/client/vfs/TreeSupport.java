@@ -5,7 +5,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.vfs.CloseToOpenNameResolver.EntryInvalidator;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.UsageAccounting;
@@ -15,6 +14,7 @@ import io.curvefs.proto.NewEntry;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.util.List;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -27,7 +27,6 @@ public final class TreeSupport {
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final FileCloner clones;
-  private final CloseToOpenNameResolver paths;
 
   /**
    * Held from charging a batch until it is applied. A refresh of the usage cannot see batches in
@@ -35,16 +34,10 @@ public final class TreeSupport {
    */
   private final Object quotaLock = new Object();
 
-  private volatile EntryInvalidator kernelEntries = (parent, name) -> true;
+  private volatile BiConsumer<InodeId, ByteString> kernelEntries = (parent, name) -> {};
   private volatile Consumer<InodeId> kernelAttributes = inode -> {};
 
-  TreeSupport(
-      NamespaceClient namespace,
-      OpenFiles files,
-      QuotaEnforcer quotas,
-      FileCloner clones,
-      CloseToOpenNameResolver paths) {
-    this.paths = paths;
+  TreeSupport(NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileCloner clones) {
     this.namespace = namespace;
     this.files = files;
     this.quotas = quotas;
@@ -52,20 +45,20 @@ public final class TreeSupport {
   }
 
   /** Connects the kernel's caches. */
-  public void setKernel(EntryInvalidator entries, Consumer<InodeId> attributes) {
+  public void setKernel(BiConsumer<InodeId, ByteString> entries, Consumer<InodeId> attributes) {
     kernelEntries = entries;
     kernelAttributes = attributes;
   }
 
   public void invalidateKernelEntry(InodeId parent, ByteString name) {
-    kernelEntries.invalidate(parent, name);
+    kernelEntries.accept(parent, name);
   }
 
   /** Updates the kernel's caches as unlink(2) and rmdir(2) would have. */
   public void removed(InodeId parent, List<NamedInode> entries) {
     for (NamedInode entry : entries) {
       invalidateKernelEntry(parent, entry.name());
-      paths.removed(parent, entry.name());
+
       if (entry.inode().getNlink() > 1 || files.find(entry.id()) != null) {
         invalidateKernelAttributes(entry.id()); // its link count can still be seen
       }

@@ -48,7 +48,7 @@ public final class Vfs {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final CloseToOpenNameResolver paths;
+  private final NameResolver paths;
   private final ImplicitlyOpenedFiles unopened;
   private final OpenDirectories directories;
   private final SparseFileOperations space;
@@ -75,7 +75,7 @@ public final class Vfs {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = new OpenFiles(namespace, data, kernelCache, options.readAheadBytesMax());
-    this.paths = new CloseToOpenNameResolver(namespace, this::attributes);
+    this.paths = new NameResolver(namespace, this::attributes);
     this.unopened = new ImplicitlyOpenedFiles(files, this::openImplicitly);
     this.siblings = data.siblings();
     this.kernelCache = kernelCache;
@@ -83,7 +83,7 @@ public final class Vfs {
     this.renames = new VfsRenameAndLink(namespace, files, quotas, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
     this.clones = new FileCloner(namespace, files, quotas, kernelCache);
-    this.trees = new TreeSupport(namespace, files, quotas, clones, paths);
+    this.trees = new TreeSupport(namespace, files, quotas, clones);
     this.xattrs =
         new XattrHandler(
             namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);
@@ -319,33 +319,22 @@ public final class Vfs {
     APPEND
   }
 
-  /** {@link #open(InodeId, OpenMode, int)} for a caller whose thread id is unknown. */
-  public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
-    return open(inode, access, 0);
-  }
-
   /**
    * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
    * (close-to-open).
    *
-   * @param thread the caller's thread id, or 0 if unknown
-   * @throws ErrorCodeException ESTALE if the path is stale, or the kernel would append at a stale
-   *     length; it then looks the path up again and retries
+   * @throws ErrorCodeException ESTALE if the kernel would append at a stale length; it then looks
+   *     the path up again and retries
    */
-  public OpenResult open(InodeId inode, OpenMode access, int thread) throws ErrorCodeException {
+  public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
     if (access != OpenMode.READ) {
       options.requireWritable();
     }
     NamespaceClient.OpenedInode opened =
         access == OpenMode.READ ? namespace.openCached(inode) : namespace.open(inode);
-    try {
-      paths.validate(inode, thread);
-      if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
-        throw new ErrorCodeException(ErrorCode.ESTALE);
-      }
-    } catch (ErrorCodeException e) {
+    if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
       namespace.close(inode);
-      throw e;
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     long handle =
         files.add(opened, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
@@ -580,7 +569,7 @@ public final class Vfs {
 
   // ---- other ----
 
-  public CloseToOpenNameResolver paths() {
+  public NameResolver paths() {
     return paths;
   }
 

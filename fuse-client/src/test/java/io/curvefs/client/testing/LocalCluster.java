@@ -43,6 +43,7 @@ import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.format.VolumeHeader;
 import io.curvefs.space.format.VolumeHeaderOperations;
 import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -183,6 +184,14 @@ public final class LocalCluster implements AutoCloseable {
     return metrics.values().stream()
         .flatMap(registry -> registry.find(name).tag(tag, value).counters().stream())
         .mapToDouble(Counter::count)
+        .sum();
+  }
+
+  /** Returns how often changes have waited for names in the kernel of another mount. */
+  public double nameWaits() {
+    return metrics.values().stream()
+        .flatMap(registry -> registry.find("curvefs.group.name.waits").functionCounters().stream())
+        .mapToDouble(FunctionCounter::count)
         .sum();
   }
 

@@ -8,29 +8,21 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
-import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.tree.TreeServices;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.id.InodeId;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
-import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -127,104 +119,14 @@ class RestartedNamesTest extends OnLocalMount {
     vfs.directories().release(7);
   }
 
-  private void trackNames() {
-    vfs.paths().track((parent, entry) -> true);
-  }
-
-  /** Gives the kernel an entry, which another mount then renames. */
-  private InodeId cacheStaleName() throws IOException {
-    trackNames();
-    Attributes file = make("current");
-    assertThat(vfs.paths().mayCache(root, name("current"), file)).isTrue();
-    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      other.vfs.renames().rename(root, name("current"), root, name("previous"));
-    }
-    return file.id();
-  }
-
   @Test
-  void an_open_through_a_name_of_an_earlier_worker_is_validated_and_its_retry_passes()
-      throws IOException {
-    InodeId file = cacheStaleName();
-    crash();
-    trackNames();
-    RequestScope open = vfs.state().beginRequest(2, false);
-    assertThat(refusal(() -> vfs.paths().validate(file, THREAD))).isEqualTo(ErrorCode.ESTALE);
-    open.end();
-
-    crash();
-    trackNames();
-    vfs.paths().validate(file, THREAD);
-  }
-
-  @Test
-  void an_estale_whose_reply_is_lost_is_repeated_for_a_caller_without_a_thread_id()
-      throws IOException {
-    InodeId file = cacheStaleName();
-    vfs.state().beginRequest(2, false);
-    assertThat(refusal(() -> vfs.paths().validate(file, 0))).isEqualTo(ErrorCode.ESTALE);
-
-    crash();
-    trackNames();
-    RequestScope resent = vfs.state().beginRequest(2, true);
-    assertThat(refusal(() -> vfs.paths().validate(file, 0))).isEqualTo(ErrorCode.ESTALE);
-    resent.end();
-
-    crash();
-    trackNames();
-    vfs.paths().validate(file, 0);
-  }
-
-  @Test
-  void a_stale_name_survives_the_worker_until_every_open_that_used_it_has_its_reply()
-      throws IOException {
-    InodeId file = cacheStaleName();
-    RequestScope first = vfs.state().beginRequest(2, false);
-    assertThat(refusal(() -> vfs.paths().validate(file, THREAD))).isEqualTo(ErrorCode.ESTALE);
-    vfs.state().beginRequest(4, false);
-    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
-    first.end();
-
-    crash();
-    trackNames();
-    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
-  }
-
-  @Test
-  void a_replaced_name_of_an_earlier_worker_is_tracked_while_its_successor_starts() {
-    PathWalkDentryTracker.DentryKey key = new PathWalkDentryTracker.DentryKey(root, name("n"));
-    InodeId replaced = new InodeId(6);
-    AtomicLong now = new AtomicLong();
-    MountState state = MountState.inMemory();
-    PathWalkDentryTracker first =
-        new PathWalkDentryTracker(Duration.ofSeconds(1), 10, now::get, state);
-    first.add(key, replaced, 0);
-    first.addUncached(key, new InodeId(7));
-
-    PathWalkDentryTracker successor =
-        new PathWalkDentryTracker(Duration.ofSeconds(1), 10, now::get, state.afterCrash());
-    successor.inherit(Set.of());
-    long tick = Duration.ofMillis(500).toNanos();
-    while (now.get() < PathWalkClock.RECOVERY.toNanos()) {
-      successor.walkClock.observe(now.addAndGet(tick));
-      assertThat(successor.leadingTo(replaced)).as("after %d ns", now.get()).hasSize(1);
-    }
-    successor.walkClock.observe(now.addAndGet(tick));
-    assertThat(successor.leadingTo(replaced)).isEmpty();
-  }
-
-  @Test
-  void a_thread_that_is_retrying_gets_no_second_estale() throws IOException {
-    InodeId file = cacheStaleName();
+  void a_successor_knows_the_threads_that_are_retrying() throws IOException {
     vfs.paths().expectRetry(THREAD);
     vfs.state().beginRequest(2, false);
     assertThat(vfs.paths().isRetry(THREAD)).isTrue();
     crash();
-
-    trackNames();
-    assertThat(refusal(() -> vfs.paths().validate(file, THREAD + 1))).isEqualTo(ErrorCode.ESTALE);
+    assertThat(vfs.paths().isRetry(THREAD + 1)).isFalse();
     assertThat(vfs.paths().isRetry(THREAD)).isTrue();
-    vfs.paths().validate(file, THREAD);
   }
 
   @Test
@@ -237,28 +139,10 @@ class RestartedNamesTest extends OnLocalMount {
   }
 
   @Test
-  void the_name_records_of_version_1_are_read_and_their_number_is_bounded() {
-    ByteBuffer saved = ByteBuffer.allocate(41).order(ByteOrder.LITTLE_ENDIAN);
-    saved.putLong(1).putLong(5).putLong(6).putLong(3).putLong(1_000);
-    MountState state = MountState.inMemory();
-    state.addBytes(
-        RecordKind.KERNEL_DENTRY, saved.put("n".getBytes(StandardCharsets.UTF_8)).array());
-    state = state.afterCrash();
-    PathWalkDentryTracker tracker =
-        new PathWalkDentryTracker(Duration.ofSeconds(1), 100_000, () -> 0, state);
-    tracker.inherit(Set.of());
-
-    PathWalkDentryTracker.Dentry found = tracker.leadingTo(new InodeId(6)).get(0);
-    assertThat(found.name)
-        .isEqualTo(new PathWalkDentryTracker.DentryKey(new InodeId(5), name("n")));
-    assertThat(found.childVersion).isEqualTo(3);
-    assertThat(tracker.nanosLeft(found)).isEqualTo(1_000 + PathWalkDentryTracker.GRACE.toNanos());
-
-    for (int i = 0; i < 70_000; i++) {
-      tracker.add(new PathWalkDentryTracker.DentryKey(root, name("f" + i)), new InodeId(10 + i), 0);
-    }
-    assertThat(state.afterCrash().inherited(RecordKind.KERNEL_DENTRY).size())
-        .isBetween(65_000, 66_000);
+  void the_name_records_of_a_released_worker_are_freed() throws IOException {
+    vfs.state().addBytes(RecordKind.KERNEL_DENTRY, new byte[41]);
+    crash();
+    assertThat(vfs.state().afterCrash().inherited(RecordKind.KERNEL_DENTRY)).isEmpty();
   }
 
   private record RootCredentials(int uid, int gid, int thread)

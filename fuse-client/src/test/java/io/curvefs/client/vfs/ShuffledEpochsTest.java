@@ -99,7 +99,6 @@ class ShuffledEpochsTest {
             null);
     LocalMount mount =
         new LocalMount(cluster, fileSystem, options, 64 << 20, UnaryOperator.identity());
-    mount.vfs.paths().track((parent, name) -> true);
     while (!mount.namespace.isLeased(InodeId.ROOT, name(0))) {
       mount.namespace.fetchChild(InodeId.ROOT, name(0));
       Thread.sleep(10);
@@ -108,8 +107,7 @@ class ShuffledEpochsTest {
   }
 
   private static InodeId lookUp(Vfs vfs, InodeId parent, ByteString name) throws IOException {
-    var found = vfs.paths().lookup(parent, name, 1);
-    assertThat(vfs.paths().mayCache(parent, name, found)).isTrue();
+    var found = vfs.paths().lookup(parent, name);
     return found.id();
   }
 
@@ -129,7 +127,7 @@ class ShuffledEpochsTest {
     for (int file : files) {
       double before = requests(mount);
       InodeId inode = lookUp(vfs, lookUp(vfs, vfs.root(), name(file % CLASSES)), name(file));
-      long handle = vfs.open(inode, Vfs.OpenMode.READ, 1).handle();
+      long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
       ByteBuffer data = ByteBuffer.allocate(100);
       vfs.read(handle, 0, data);
       vfs.release(handle);
@@ -151,7 +149,7 @@ class ShuffledEpochsTest {
 
   private static void readImportedFiles(Vfs vfs) throws IOException {
     for (int file = 0; file < IMPORTED_FILES; file++) {
-      long handle = vfs.open(lookUp(vfs, vfs.root(), name(file)), Vfs.OpenMode.READ, 1).handle();
+      long handle = vfs.open(lookUp(vfs, vfs.root(), name(file)), Vfs.OpenMode.READ).handle();
       ByteBuffer data = ByteBuffer.allocate(100);
       vfs.read(handle, 0, data);
       vfs.release(handle);

@@ -276,14 +276,14 @@ class VfsTest extends OnLocalMount {
       vfs.write(opened.handle(), 1_000, random(6, 500));
       vfs.release(opened.handle());
       for (int thread = 1; thread <= 2; thread++) {
-        int one = thread;
-        assertThat(refusal(() -> other.vfs.open(inode, Vfs.OpenMode.APPEND, one)))
-            .as("thread %d", one)
+
+        assertThat(refusal(() -> other.vfs.open(inode, Vfs.OpenMode.APPEND)))
+            .as("thread %d", thread)
             .isEqualTo(ErrorCode.ESTALE);
       }
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_500);
       for (int thread = 1; thread <= 2; thread++) {
-        other.vfs.release(other.vfs.open(inode, Vfs.OpenMode.APPEND, thread).handle());
+        other.vfs.release(other.vfs.open(inode, Vfs.OpenMode.APPEND).handle());
       }
     }
   }
@@ -446,7 +446,7 @@ class VfsTest extends OnLocalMount {
 
       assertThat(other.vfs.readLink(link)).isEqualTo(name("f"));
       assertThat(other.vfs.attributes(file).length()).isEqualTo(1_000);
-      Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.READ, 7);
+      Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.READ);
       ByteBuffer found = ByteBuffer.allocate(1_000);
       other.vfs.read(opened.handle(), 0, found);
       assertThat(found.flip()).isEqualTo(random(1, 1_000));

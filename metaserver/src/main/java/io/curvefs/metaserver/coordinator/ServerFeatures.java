@@ -50,8 +50,11 @@ public final class ServerFeatures {
   /** Servers support the features of format version 6; see {@link FormatVersionGate}. */
   public static final int FORMAT_6 = 12;
 
+  /** Leaders delay the removal of a name for as long as another mount's kernel may cache it. */
+  public static final int KERNEL_NAMES = 13;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FORMAT_6;
+  public static final int CURRENT = KERNEL_NAMES;
 
   private ServerFeatures() {}
 }

@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
+import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -39,6 +40,7 @@ public final class LeaderState {
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final InodeLeaseTable leases;
+  private final KernelNameDeadlines kernelNames = new KernelNameDeadlines(System::nanoTime);
 
   /** Inode changes of prepared transactions. */
   private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
@@ -117,6 +119,10 @@ public final class LeaderState {
 
   public InodeLeaseTable leases() {
     return leases;
+  }
+
+  public KernelNameDeadlines kernelNames() {
+    return kernelNames;
   }
 
   /** Removes the leases and open files of an ended session. */

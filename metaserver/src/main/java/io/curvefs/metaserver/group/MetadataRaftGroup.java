@@ -17,6 +17,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
+import io.curvefs.proto.MutationOrBuilder;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.Timestamp;
@@ -49,6 +50,7 @@ public final class MetadataRaftGroup {
   private final RaftGroupReplica<Outcome> raft;
   private final ForegroundLoad foreground;
   private final LongAdder requests = new LongAdder();
+  private final LongAdder kernelNameWaits = new LongAdder();
   private volatile @Nullable LeaderState leadership;
 
   /**
@@ -90,6 +92,11 @@ public final class MetadataRaftGroup {
 
   public long requests() {
     return requests.sum();
+  }
+
+  /** Returns how often a change has waited for a name to expire in another mount's kernel. */
+  public long kernelNameWaits() {
+    return kernelNameWaits.sum();
   }
 
   public ForegroundLoad foreground() {
@@ -137,7 +144,7 @@ public final class MetadataRaftGroup {
     InodeChange change =
         beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
     return proposeWithRecallTimeout(
-            change,
+            uncached(leader, change, mutation),
             () ->
                 leadership == leader
                     ? proposeUnleased(leader, time, mutation)
@@ -150,14 +157,13 @@ public final class MetadataRaftGroup {
   }
 
   /**
-   * Proposes part of a transaction once the leases on its inodes are recalled. If that takes too
-   * long, returns CONFLICT so that the transaction releases its locks and retries; the recalls
-   * continue meanwhile.
+   * Proposes part of a transaction once its inodes are {@link #uncached}. If that takes too long,
+   * returns CONFLICT so that the transaction releases its locks and retries; the recalls continue
+   * meanwhile.
    */
   private static CompletableFuture<Outcome> proposeWithRecallTimeout(
-      InodeChange change, Supplier<CompletableFuture<Outcome>> propose) {
-    return change
-        .recalled()
+      CompletableFuture<@Nullable Void> uncached, Supplier<CompletableFuture<Outcome>> propose) {
+    return uncached
         .thenApply(free -> true)
         .completeOnTimeout(false, RECALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
@@ -185,6 +191,8 @@ public final class MetadataRaftGroup {
       long lease,
       Deadline deadline) {
     return proposeAfterRecall(
+        leader,
+        mutation,
         begin(
             leader,
             mutation.getFileSystem(),
@@ -217,10 +225,13 @@ public final class MetadataRaftGroup {
    * Proposes a change to inodes once all leases on them are recalled. The open-file table is
    * reliable for these inodes only from then on.
    */
-  private static CompletableFuture<ChangeResult> proposeAfterRecall(
-      InodeChange change, long lease, Supplier<CompletableFuture<Outcome>> propose) {
-    return change
-        .recalled()
+  private CompletableFuture<ChangeResult> proposeAfterRecall(
+      LeaderState leader,
+      MutationOrBuilder mutation,
+      InodeChange change,
+      long lease,
+      Supplier<CompletableFuture<Outcome>> propose) {
+    return uncached(leader, change, mutation)
         .thenCompose(free -> propose.get())
         .whenComplete(
             (outcome, failure) -> {
@@ -232,6 +243,41 @@ public final class MetadataRaftGroup {
             outcome ->
                 new ChangeResult(
                     outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
+  }
+
+  private CompletableFuture<@Nullable Void> uncached(
+      LeaderState leader, InodeChange change, MutationOrBuilder mutation) {
+    SessionId changer =
+        mutation.hasRequest() ? new SessionId(mutation.getRequest().getSession()) : null;
+    return uncached(leader, change, mutation.getFileSystem(), mutation.getEffectsList(), changer);
+  }
+
+  /**
+   * Completes when the leases on a change's inodes are recalled, and no kernel but the changer's
+   * caches a name that the change removes.
+   */
+  private CompletableFuture<@Nullable Void> uncached(
+      LeaderState leader,
+      InodeChange change,
+      int fileSystem,
+      List<Effect> effects,
+      @Nullable SessionId changer) {
+    List<InodeId> losingName = ChangedInodes.losingName(effects);
+    if (losingName.isEmpty()) {
+      return change.recalled();
+    }
+    return change
+        .recalled()
+        .thenCompose(
+            recalled -> {
+              long nanos = leader.kernelNames().nanosLeft(fileSystem, losingName, changer);
+              if (nanos == 0) {
+                return change.recalled();
+              }
+              kernelNameWaits.increment();
+              return new CompletableFuture<@Nullable Void>()
+                  .completeOnTimeout(null, nanos, TimeUnit.NANOSECONDS);
+            });
   }
 
   private static InodeChange beginTransactionPart(
@@ -256,15 +302,20 @@ public final class MetadataRaftGroup {
   /**
    * Proposes to prepare effects for a transaction. The outcome carries any inserted inode, with the
    * ID chosen by this call or by an earlier delivery of the same request.
+   *
+   * @param changer the requesting session, or null if unknown
    */
   public CompletableFuture<Outcome> propose(
-      LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
+      LeaderState leader,
+      Timestamp time,
+      PrepareTransaction.Builder prepare,
+      @Nullable SessionId changer) {
     InodeChange change =
         beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList());
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(
-            change,
+            uncached(leader, change, prepare.getFileSystem(), prepare.getEffectsList(), changer),
             () ->
                 leader.isPrepared(prepare.getId())
                     ? proposeUnleased(leader, time, prepare)
@@ -311,7 +362,11 @@ public final class MetadataRaftGroup {
               ? entry.getFreeCut().getFileSystem()
               : entry.getMutation().getFileSystem();
       return proposeAfterRecall(
-              begin(leader, fileSystem, changed, null), 0, () -> put(leader, entry))
+              leader,
+              entry.getMutation(),
+              begin(leader, fileSystem, changed, null),
+              0,
+              () -> put(leader, entry))
           .thenApply(ChangeResult::outcome);
     }
     return entry.hasFinish()

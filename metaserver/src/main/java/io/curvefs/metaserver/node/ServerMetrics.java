@@ -25,7 +25,9 @@ import io.curvefs.runtime.metrics.ProcessMeters;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.space.VolumeLayout;
 import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.Timer;
@@ -64,7 +66,7 @@ public final class ServerMetrics implements AutoCloseable {
   private boolean closed;
 
   /** Gauges of the groups that are hosted here. */
-  private final Map<RaftGroupId, List<Gauge>> hosted = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, List<Meter>> hosted = new ConcurrentHashMap<>();
 
   public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
@@ -163,6 +165,12 @@ public final class ServerMetrics implements AutoCloseable {
           LeaderState leadership = group.leadership();
           return leadership == null ? 0 : leadership.opens().size();
         });
+    metersOf(group.id())
+        .add(
+            FunctionCounter.builder(
+                    "curvefs.group.name.waits", group, MetadataRaftGroup::kernelNameWaits)
+                .tag("group", group.id().toString())
+                .register(registry));
   }
 
   /** Registers a gauge of bytes in the group's block groups, across all file systems. */
@@ -202,9 +210,13 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   private void gauge(String name, RaftGroupId group, LongSupplier value) {
-    List<Gauge> ofGroup = hosted.computeIfAbsent(group, absent -> new CopyOnWriteArrayList<>());
+    List<Meter> ofGroup = metersOf(group);
     ofGroup.add(
         gauge(name, Tags.of("group", group.toString()), () -> hosted.get(group) == ofGroup, value));
+  }
+
+  private List<Meter> metersOf(RaftGroupId group) {
+    return hosted.computeIfAbsent(group, absent -> new CopyOnWriteArrayList<>());
   }
 
   /** Registers a process-wide gauge. */
@@ -220,7 +232,7 @@ public final class ServerMetrics implements AutoCloseable {
   public void unregisterGroup(RaftGroupId group) {
     reading.writeLock().lock();
     try {
-      List<Gauge> ofGroup = hosted.remove(group);
+      List<Meter> ofGroup = hosted.remove(group);
       if (ofGroup != null) {
         ofGroup.forEach(registry::remove);
       }

@@ -16,6 +16,7 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -50,6 +51,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());
               }
+              recordKernelNames(leadership, session, request);
               InodeLeaseTable leases = leadership.leases();
               if (request.getLeaseTermMin() >= leadership.term()) {
                 leases.reported(session);
@@ -65,6 +67,25 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                   ? lease(group, leadership, session, request.getWaitMillis(), reply)
                   : CompletableFuture.completedFuture(reply.build());
             });
+  }
+
+  private static void recordKernelNames(
+      LeaderState leadership, SessionId session, KeepOpenRequest request) {
+    int millis = request.getKernelNamesMillis();
+    if (millis == 0) {
+      return;
+    }
+    if (request.getWhole() && !leadership.leases().isSettled()) {
+      leadership.kernelNames().addForAllInodes(session, millis);
+    }
+    Set<Long> cached = Set.copyOf(request.getKernelNamesList());
+    for (InodeId recalled : leadership.leases().pendingRecalls(session).inodes()) {
+      if (cached.contains(recalled.value())) {
+        leadership
+            .kernelNames()
+            .add(session, new FileKey(request.getTarget().getFileSystem(), recalled), millis);
+      }
+    }
   }
 
   /**

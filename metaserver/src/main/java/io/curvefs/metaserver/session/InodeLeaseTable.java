@@ -415,7 +415,7 @@ public final class InodeLeaseTable {
      * Ends the part of a transaction. After a committed mkdir, its inodes can be leased again at
      * once, because the session is about to fill the directory. Otherwise they stay unleased for a
      * while: the retry of an aborted transaction must not wait for recalls, and the retry of an
-     * open that found a stale name must not get a cached name that goes stale again.
+     * open whose file was replaced must hold the new file, which it does only without a lease.
      */
     public void endTransaction(boolean committed) {
       if (!committed || !onlyInserts) {

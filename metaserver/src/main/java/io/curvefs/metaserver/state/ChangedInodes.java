@@ -3,6 +3,7 @@ package io.curvefs.metaserver.state;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.LogEntry;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -40,6 +41,22 @@ public final class ChangedInodes {
       }
     }
     return changed;
+  }
+
+  /**
+   * Returns the inodes that are renamed, replaced or removed. Every plan that removes or replaces a
+   * directory entry has one of these effects on the entry's inode.
+   */
+  public static List<InodeId> losingName(List<Effect> effects) {
+    List<InodeId> inodes = new ArrayList<>();
+    for (Effect effect : effects) {
+      if (effect.hasRemoveDirectory()
+          || effect.hasReparent()
+          || (effect.hasChangeLinks() && effect.getChangeLinks().getDelta() <= 0)) {
+        numbers(effect).map(InodeId::new).forEach(inodes::add);
+      }
+    }
+    return inodes;
   }
 
   /** Returns whether the effects only add inodes and directory entries, as those of a mkdir do. */

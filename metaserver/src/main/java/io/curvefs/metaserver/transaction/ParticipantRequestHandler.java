@@ -48,7 +48,12 @@ public final class ParticipantRequestHandler {
     LogEntry.Builder entry = LogEntry.newBuilder().setTime(request.getTime());
     return switch (request.getKindCase()) {
       case PREPARE ->
-          toReply(group.propose(leadership, request.getTime(), request.getPrepare().toBuilder()));
+          toReply(
+              group.propose(
+                  leadership,
+                  request.getTime(),
+                  request.getPrepare().toBuilder(),
+                  request.getSession() == 0 ? null : new SessionId(request.getSession())));
       case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
       case CREATE_PARTITION ->
           propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));

@@ -205,7 +205,11 @@ public record TransactionDriver(
               .build();
       prepared.add(group); // before sending: the group may prepare even if no response arrives
       ParticipateRequest prepareRequest =
-          ParticipateRequest.newBuilder().setTime(request.getTime()).setPrepare(prepare).build();
+          ParticipateRequest.newBuilder()
+              .setTime(request.getTime())
+              .setSession(requestId.getSession())
+              .setPrepare(prepare)
+              .build();
       return GroupResponseWaiter.awaitRemote(groups.send(group, prepareRequest, deadline))
           .getOutcome();
     }

@@ -76,7 +76,8 @@ class LeasesAndTransactionsTest {
         PrepareTransaction.newBuilder()
             .setId(ID)
             .setFileSystem(LocalGroup.FILE_SYSTEM)
-            .addEffects(effect));
+            .addEffects(effect),
+        null);
   }
 
   private CompletableFuture<Outcome> decide() {

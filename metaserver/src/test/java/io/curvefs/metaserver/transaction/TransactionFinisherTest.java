@@ -65,7 +65,8 @@ class TransactionFinisherTest {
       LeaderState leadership = local.leadership();
       local
           .group()
-          .propose(leadership, WallClock.SYSTEM.now(), PrepareTransaction.newBuilder().setId(ID))
+          .propose(
+              leadership, WallClock.SYSTEM.now(), PrepareTransaction.newBuilder().setId(ID), null)
           .get(60, TimeUnit.SECONDS);
       answers.add(TransactionStatus.ABORTED);
       finisher.resolve(local.group(), leadership);

@@ -5,7 +5,6 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.nio.ByteBuffer;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Encodes directory entries for the kernel: {@code struct fuse_dirent} or, with attributes, {@code
@@ -17,6 +16,8 @@ final class DirentLayout {
 
   /** The size of struct fuse_entry_out, which precedes an entry with attributes. */
   private static final int ENTRY_BYTES = 128;
+
+  private static final byte[] NO_LOOKUP_RESULT = new byte[ENTRY_BYTES];
 
   private DirentLayout() {}
 
@@ -49,39 +50,29 @@ final class DirentLayout {
     }
   }
 
-  static boolean fitsWithAttributes(ByteBuffer data, ByteString name) {
-    return data.remaining() >= ENTRY_BYTES + padded(BYTES + name.size());
+  /**
+   * Like {@link #put}, with an empty lookup result: the kernel looks the name up when it needs it.
+   */
+  static boolean putPlus(
+      ByteBuffer data, ByteString name, InodeId inode, FileType type, long next) {
+    if (data.remaining() < ENTRY_BYTES + padded(BYTES + name.size())) {
+      return false;
+    }
+    data.put(NO_LOOKUP_RESULT);
+    putName(data, name, inode, type, next);
+    return true;
   }
 
   /**
-   * Like {@link #put}, but includes the result of a lookup.
+   * Fills in the lookup result of the entry at the buffer's position.
    *
-   * @param attributes if null, the kernel looks the name up when it needs them
    * @param cacheSeconds how long the kernel may cache the entry and the attributes
    */
-  static boolean putWithAttributes(
-      ByteBuffer data,
-      ByteString name,
-      InodeId inode,
-      FileType type,
-      long next,
-      @Nullable Attributes attributes,
-      double cacheSeconds) {
-    if (!fitsWithAttributes(data, name)) {
-      return false;
-    }
-    if (attributes == null) {
-      for (int i = 0; i < ENTRY_BYTES; i += Long.BYTES) {
-        data.putLong(0);
-      }
-    } else {
-      data.putLong(attributes.id().value()).putLong(attributes.generation());
-      long seconds = (long) cacheSeconds;
-      int nanos = (int) ((cacheSeconds - seconds) * 1e9);
-      data.putLong(seconds).putLong(seconds).putInt(nanos).putInt(nanos);
-      StatLayout.putFuseAttr(data, attributes);
-    }
-    putName(data, name, inode, type, next);
-    return true;
+  static void putLookupResult(ByteBuffer data, Attributes attributes, double cacheSeconds) {
+    data.putLong(attributes.id().value()).putLong(attributes.generation());
+    long seconds = (long) cacheSeconds;
+    int nanos = (int) ((cacheSeconds - seconds) * 1e9);
+    data.putLong(seconds).putLong(seconds).putInt(nanos).putInt(nanos);
+    StatLayout.putFuseAttr(data, attributes);
   }
 }

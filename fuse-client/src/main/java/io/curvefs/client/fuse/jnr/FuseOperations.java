@@ -8,6 +8,7 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
+import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.Vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
@@ -20,6 +21,7 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.time.Duration;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -170,7 +172,7 @@ final class FuseOperations {
       found =
           isDots
               ? vfs.lookupDots(directory, name.equals(DOT_DOT))
-              : vfs.paths().lookup(directory, name, replies.callerThread(request));
+              : vfs.paths().lookup(directory, name);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
@@ -184,17 +186,22 @@ final class FuseOperations {
     if (found.id().equals(vfs.root())) {
       replies.rootEntry(request, found);
     } else {
-      replies.entry(request, found, isDots || vfs.paths().mayCache(directory, name, found));
+      replies.entry(
+          request, found, isDots ? Duration.ZERO : entryTimeouts(parent).grant(name, found));
     }
   }
 
   /** Replies with the entry that a request has created. */
   private void replyEntry(long request, long parent, long nameAddress, Attributes child) {
-    replies.entry(request, child, mayCache(parent, nameAddress, child));
+    replies.entry(request, child, entryTimeout(parent, nameAddress, child));
   }
 
-  private boolean mayCache(long parent, long nameAddress, Attributes child) {
-    return vfs.paths().mayCache(requests.inode(parent), FuseRequestRunner.name(nameAddress), child);
+  private Duration entryTimeout(long parent, long nameAddress, Attributes child) {
+    return entryTimeouts(parent).grant(FuseRequestRunner.name(nameAddress), child);
+  }
+
+  private NameResolver.EntryTimeouts entryTimeouts(long parent) {
+    return vfs.paths().entryTimeouts(requests.inode(parent), clock.now(), noOpen);
   }
 
   private void mknod(long request, long parent, long nameAddress, long mode, long device)
@@ -244,14 +251,12 @@ final class FuseOperations {
   private void unlink(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
     vfs.unlink(requests.inode(parent), name);
-    vfs.paths().removed(requests.inode(parent), name);
     replies.done(request);
   }
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
     vfs.removeDirectory(requests.inode(parent), name);
-    vfs.paths().removed(requests.inode(parent), name);
     replies.done(request);
   }
 
@@ -267,13 +272,11 @@ final class FuseOperations {
       case EXCHANGE -> vfs.renames().exchange(from, source, to, target);
       default -> throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    vfs.paths().renamed(from, source, to, target, opcodeShim.renameFlags() == EXCHANGE);
     replies.done(request);
   }
 
   private void readlink(long request, long inode) throws IOException {
     ByteString target = vfs.readLink(requests.inode(inode));
-    vfs.paths().validate(requests.inode(inode), replies.callerThread(request));
     replies.link(request, target.toByteArray());
   }
 
@@ -349,7 +352,7 @@ final class FuseOperations {
       Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
       delivered =
           replies.created(
-              request, fileInfo, handle, attributes, mayCache(parent, nameAddress, attributes));
+              request, fileInfo, handle, attributes, entryTimeout(parent, nameAddress, attributes));
     } finally {
       if (!delivered) {
         abortOpen(FuseOperation.CREATE, () -> vfs.release(handle));
@@ -375,7 +378,7 @@ final class FuseOperations {
     if (vfs.paths().isRetry(thread) && access == OpenMode.APPEND) {
       access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
     }
-    Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
+    Vfs.OpenResult opened = vfs.open(requests.inode(inode), access);
     long handle = opened.handle();
     boolean delivered = false;
     int local =
@@ -504,7 +507,6 @@ final class FuseOperations {
 
   private void opendir(long request, long inode, long fileInfo) throws IOException {
     releaseUndelivered(FuseOperation.OPENDIR, this::closeDirectoryIfOpen);
-    vfs.paths().validate(requests.inode(inode), replies.callerThread(request));
     long handle = vfs.directories().open(requests.inode(inode));
     if (!replies.opened(request, fileInfo, handle, false)) {
       abortOpen(FuseOperation.OPENDIR, () -> vfs.directories().release(handle));
@@ -517,22 +519,12 @@ final class FuseOperations {
     data.limit((int) Math.min(size, data.capacity()));
     long handle = FuseReplies.handle(fileInfo);
     if (opcodeShim.wantsAttributes()) {
-      vfs.directories()
-          .readWithAttributes(
-              handle,
-              offset,
-              (name, child, type, next, attributes) ->
-                  replies.putDirectoryEntry(
-                      data,
-                      name,
-                      child,
-                      type,
-                      next,
-                      attributes,
-                      found -> vfs.paths().mayCache(requests.inode(inode), name, found)));
+      ReaddirPlusReply reply = replies.readdirPlus(data);
+      vfs.directories().readWithAttributes(handle, offset, reply);
       if (noOpen) {
         pages.await();
       }
+      reply.finish(entryTimeouts(inode));
     } else {
       vfs.directories()
           .read(

@@ -9,7 +9,6 @@ import java.util.List;
  *
  * @param source the device name shown in the mount table
  * @param attributeTimeout how long the kernel may cache attributes
- * @param entryTimeout how long it may cache a directory entry
  * @param negativeTimeout how long it may cache the absence of an entry
  * @param readOnly mount read-only
  * @param noOpen the kernel reads files without sending open requests; requires readOnly
@@ -25,7 +24,6 @@ import java.util.List;
 public record FuseOptions(
     String source,
     Duration attributeTimeout,
-    Duration entryTimeout,
     Duration negativeTimeout,
     boolean readOnly,
     boolean noOpen,

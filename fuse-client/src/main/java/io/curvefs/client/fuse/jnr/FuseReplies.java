@@ -1,23 +1,19 @@
 package io.curvefs.client.fuse.jnr;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.FileType;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.function.IntConsumer;
-import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import jnr.ffi.Pointer;
 import jnr.ffi.Runtime;
 import jnr.ffi.Struct;
-import org.jspecify.annotations.Nullable;
 import ru.serce.jnrfuse.struct.FuseFileInfo;
 import ru.serce.jnrfuse.struct.Statvfs;
 
@@ -69,7 +65,7 @@ final class FuseReplies {
 
   private final LibFuse libFuse;
   private final double attributeSeconds;
-  private final double entrySeconds;
+
   private final double negativeSeconds;
   private final FuseMetrics metrics;
   private final boolean seesCallers;
@@ -94,7 +90,6 @@ final class FuseReplies {
   FuseReplies(
       LibFuse libFuse,
       double attributeSeconds,
-      double entrySeconds,
       double negativeSeconds,
       FuseMetrics metrics,
       boolean seesCallers,
@@ -104,7 +99,7 @@ final class FuseReplies {
     this.metrics = metrics;
     this.errorListener = errorListener;
     this.attributeSeconds = attributeSeconds;
-    this.entrySeconds = entrySeconds;
+
     this.negativeSeconds = negativeSeconds;
   }
 
@@ -131,25 +126,25 @@ final class FuseReplies {
   /**
    * Replies with a directory entry.
    *
-   * @param cached whether the kernel may cache the entry
+   * @param timeout how long the kernel may cache the entry
    */
-  void entry(long request, Attributes attributes, boolean cached) {
-    completeRequest().fuse_reply_entry(request, entry(attributes, cached));
+  void entry(long request, Attributes attributes, Duration timeout) {
+    completeRequest().fuse_reply_entry(request, entry(attributes, timeout));
   }
 
-  private long entry(Attributes attributes, boolean cached) {
+  private long entry(Attributes attributes, Duration timeout) {
     long entry = scratch.get().entry;
     NativeMemory.putLong(entry, attributes.id().value());
     NativeMemory.putLong(entry + 8, attributes.generation()); // the kernel compares 32 bits
     StatLayout.write(entry + ENTRY_ATTR, attributes);
     NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
-    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, cached ? entrySeconds : 0);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, timeout.toNanos() / 1e9);
     return entry;
   }
 
   /** Replies with the entry of the mount's root, for which the kernel uses a fixed inode number. */
   void rootEntry(long request, Attributes attributes) {
-    long entry = entry(attributes, true);
+    long entry = entry(attributes, Duration.ZERO);
     NativeMemory.putLong(entry, FuseRequestRunner.KERNEL_ROOT);
     NativeMemory.putLong(entry + 8, 0);
     completeRequest().fuse_reply_entry(request, entry);
@@ -214,9 +209,10 @@ final class FuseReplies {
   }
 
   /** Replies to a create request; see {@link #opened}. */
-  boolean created(long request, long fileInfo, long handle, Attributes attributes, boolean cached) {
+  boolean created(
+      long request, long fileInfo, long handle, Attributes attributes, Duration timeout) {
     setHandle(fileInfo, handle, true);
-    return completeRequest().fuse_reply_create(request, entry(attributes, cached), fileInfo) == 0;
+    return completeRequest().fuse_reply_create(request, entry(attributes, timeout), fileInfo) == 0;
   }
 
   private static void setHandle(long fileInfo, long handle, boolean keepPages) {
@@ -287,34 +283,9 @@ final class FuseReplies {
     completeRequest().fuse_reply_iov(request, vector, buffers.size());
   }
 
-  /**
-   * Appends a directory entry and its lookup result to {@link #dataBuffer}. The entry expires no
-   * later than its attributes, so the kernel refreshes it with a lookup rather than a getattr; a
-   * lookup also prefetches the adjacent entries.
-   *
-   * @param mayCache whether the kernel may cache the entry; called only if the entry fits
-   * @see DirentLayout#putWithAttributes
-   */
-  boolean putDirectoryEntry(
-      ByteBuffer data,
-      ByteString name,
-      InodeId inode,
-      FileType type,
-      long next,
-      @Nullable Attributes attributes,
-      Predicate<Attributes> mayCache) {
-    boolean cached =
-        attributes != null
-            && DirentLayout.fitsWithAttributes(data, name)
-            && mayCache.test(attributes);
-    return DirentLayout.putWithAttributes(
-        data,
-        name,
-        inode,
-        type,
-        next,
-        cached ? attributes : null,
-        Math.min(attributeSeconds, entrySeconds));
+  /** Starts the reply to a READDIRPLUS in {@link #dataBuffer}. */
+  ReaddirPlusReply readdirPlus(ByteBuffer data) {
+    return new ReaddirPlusReply(data, attributeSeconds);
   }
 
   /** Frees the calling thread's scratch memory before the thread exits. */

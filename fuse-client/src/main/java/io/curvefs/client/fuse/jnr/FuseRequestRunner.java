@@ -3,7 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
-import io.curvefs.client.vfs.CloseToOpenNameResolver;
+import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -41,7 +41,7 @@ final class FuseRequestRunner {
   private final FuseReplies replies;
   private final FuseMetrics metrics;
 
-  private final CloseToOpenNameResolver paths;
+  private final NameResolver paths;
 
   FuseRequestRunner(Vfs vfs, FuseReplies replies, FuseMetrics metrics) {
     this.root = vfs.root();

@@ -50,13 +50,6 @@ final class InFlightFuseRequests {
   private static final Set<Integer> MUTATIONS =
       Set.of(4, 6, 8, 9, 10, 11, 12, 13, 16, 32, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
 
-  /**
-   * The opcodes that a path walk waits for: LOOKUP, GETATTR, READLINK, OPEN, GETXATTR (for ACLs)
-   * and OPENDIR, and the changes during which the kernel locks a directory.
-   */
-  private static final Set<Integer> DELAYING_PATH_WALKS =
-      Set.of(1, 3, 5, 14, 22, 27, 6, 8, 9, 10, 11, 12, 13, 35, 45);
-
   // Offsets in struct fuse_in_header, and in the bodies that name a second inode.
   private static final int OPCODE = 4;
   private static final int UNIQUE = 8;
@@ -204,17 +197,6 @@ final class InFlightFuseRequests {
   boolean hasResent() {
     return requests.stream()
         .anyMatch(request -> request.opcode != SETLKW && request.scope.isResent());
-  }
-
-  /** Returns when the oldest request that may delay a path walk began, or else the current time. */
-  long oldestPathWalkStart() {
-    long oldest = nanoTime.getAsLong();
-    for (InFlightRequest request : requests) {
-      if (request.began - oldest < 0 && DELAYING_PATH_WALKS.contains(request.opcode)) {
-        oldest = request.began;
-      }
-    }
-    return oldest;
   }
 
   /** Returns the blocking lock requests for which the kernel has no reply, as it sent them. */

@@ -7,6 +7,7 @@ import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
+import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -94,7 +95,6 @@ public final class JnrFuseMount {
         new FuseReplies(
             libFuse,
             seconds(options.attributeTimeout()),
-            seconds(options.entryTimeout()),
             seconds(options.negativeTimeout()),
             metrics,
             options.idmap() && IdmapCaller.seesCallers(state, connection.isInherited()),
@@ -115,17 +115,11 @@ public final class JnrFuseMount {
     this.pages = new PageInvalidator(kernel::dropPages);
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
-    } else {
-      vfs.paths().track(new DentryInvalidator(kernel, vfs.root()));
     }
-
     vfs.trees()
         .setKernel(
-            new DentryInvalidator(kernel, vfs.root())::invalidateBlocking,
-            inode ->
-                kernel.invalidateAttributes(
-                    inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value()));
-
+            (parent, name) -> kernel.invalidateEntry(kernelInode(parent), name),
+            inode -> kernel.invalidateAttributes(kernelInode(inode)));
     FuseOpcodeTranslator newer = new FuseOpcodeTranslator();
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
@@ -135,7 +129,7 @@ public final class JnrFuseMount {
         new InFlightFuseRequests(
             FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
     this.threads =
-        new FuseRequestThreadPool(options.threads(), this::serve, this::tick, DRAIN_TIMEOUT);
+        new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
@@ -176,9 +170,8 @@ public final class JnrFuseMount {
     }
   }
 
-  private void tick() {
-    vfs.paths().observeRequests(inFlight.oldestPathWalkStart());
-    inFlight.check();
+  private long kernelInode(InodeId inode) {
+    return inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value();
   }
 
   /** Serves the requests that the previous worker saved, and then drops its unclaimed notes. */

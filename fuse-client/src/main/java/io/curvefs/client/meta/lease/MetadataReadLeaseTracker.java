@@ -243,12 +243,17 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * Read the epoch from the cache first: a lease that is valid now was also valid during that read.
    */
   public boolean isHeld(int epoch) {
+    return isHeld(epoch, 0);
+  }
+
+  /** Like {@link #isHeld(int)}, for a lease that must not expire within the given time. */
+  public boolean isHeld(int epoch, long nanos) {
     Lease lease = epoch == 0 ? null : byEpoch.get(epoch);
     if (lease == null) {
       return false;
     }
     long now = nanoTime.getAsLong();
-    return lease.end - now > 0 && !lease.inFlight.isOverdue(now);
+    return lease.end - now > nanos && !lease.inFlight.isOverdue(now);
   }
 
   /**

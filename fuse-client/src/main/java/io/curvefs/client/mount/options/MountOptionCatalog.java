@@ -143,7 +143,7 @@ final class MountOptionCatalog {
           "entry_timeout",
           OptionSyntax.SECONDS,
           text(MetaOptions.DEFAULTS.entryTimeout()),
-          "how long directory entries are cached");
+          "the longest time for which directory entries are cached");
   static final MountOptionDefinition<Duration> NEGATIVE_TIMEOUT =
       METADATA.add(
           "negative_timeout",
@@ -160,7 +160,7 @@ final class MountOptionCatalog {
   static final MountOptionDefinition<Boolean> NO_LEASES =
       METADATA.toggle(
           "noleases",
-          "disable metadata leases; revalidate when attr_timeout or entry_timeout expires");
+          "disable metadata leases; attributes and directories are cached for their timeouts");
   static final MountOptionDefinition<Integer> KNOWN_FILES =
       METADATA.add(
           "known_files",

@@ -72,7 +72,7 @@ class FuseOperationsTest {
   @BeforeEach
   void wire() {
     FuseMetrics metrics = new FuseMetrics(registry);
-    FuseReplies replies = new FuseReplies(libFuse(), 1, 1, 0, metrics, false, errors::add);
+    FuseReplies replies = new FuseReplies(libFuse(), 1, 0, metrics, false, errors::add);
     FuseRequestRunner requests = new FuseRequestRunner(mount.vfs, replies, metrics);
     callbacks = new FuseCallbackTable(requests, null);
     new FuseOperations(

@@ -102,7 +102,6 @@ class OptionTextsTest {
         "",
         none,
         none,
-        none,
         false,
         false,
         List.of(),

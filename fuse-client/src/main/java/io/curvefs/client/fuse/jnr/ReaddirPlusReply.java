@@ -1,0 +1,60 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.NameResolver;
+import io.curvefs.client.vfs.OpenDirectories;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Encodes the reply to a READDIRPLUS. The entries get their timeouts last, because listing can wait
+ * for a metaserver. Not thread-safe.
+ */
+final class ReaddirPlusReply implements OpenDirectories.EntryVisitor {
+  private final ByteBuffer data;
+  private final double attributeSeconds;
+  private final List<ListedEntry> entries = new ArrayList<>();
+
+  private record ListedEntry(int position, ByteString name, Attributes attributes) {}
+
+  ReaddirPlusReply(ByteBuffer data, double attributeSeconds) {
+    this.data = data;
+    this.attributeSeconds = attributeSeconds;
+  }
+
+  @Override
+  public boolean visit(
+      ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes) {
+    int position = data.position();
+    boolean fits = DirentLayout.putPlus(data, name, inode, type, next);
+    if (fits && attributes != null) {
+      entries.add(new ListedEntry(position, name, attributes));
+    }
+    return fits;
+  }
+
+  /**
+   * Adds the attributes of the entries that the kernel may cache. An entry expires together with
+   * its attributes, so the kernel refreshes it with a lookup, which also prefetches the adjacent
+   * entries.
+   */
+  void finish(NameResolver.EntryTimeouts timeouts) {
+    int end = data.position();
+    for (ListedEntry entry : entries) {
+      Duration timeout = timeouts.grant(entry.name, entry.attributes);
+      if (!timeout.isZero()) {
+        DirentLayout.putLookupResult(
+            data.position(entry.position),
+            entry.attributes,
+            Math.min(attributeSeconds, timeout.toNanos() / 1e9));
+      }
+    }
+    data.position(end);
+  }
+}

@@ -1,0 +1,93 @@
+package io.curvefs.client.meta.lease;
+
+import io.curvefs.id.InodeId;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+
+/**
+ * Tracks until when the kernel may resolve an inode's names from its cache, for the leader that
+ * recalls the inode's lease.
+ *
+ * <p>Invariant: a name is {@linkplain #add added} before its lease is checked, and a recall ends
+ * the lease before it reads the deadline. The leader therefore learns of every name that the kernel
+ * gets. Thread-safe.
+ */
+public final class KernelNameTracker {
+  /** The longest timeout of a tracked name. Another host's rename may have to wait for it. */
+  public static final Duration TIMEOUT_MAX = Duration.ofSeconds(1);
+
+  /** Includes a margin, because Linux starts a timeout only when the caller runs again. */
+  public static final long LIFETIME_NANOS = TIMEOUT_MAX.plusSeconds(1).toNanos();
+
+  private final LongSupplier nanoTime;
+  private final int generationSizeMax;
+
+  /** The deadline of the names that an earlier worker gave to the kernel. */
+  private final long inherited;
+
+  private volatile Generation generation;
+
+  /**
+   * The deadlines that were added within one lifetime after {@code start}, and those of the
+   * generation before. Older ones have passed.
+   */
+  private record Generation(long start, Map<InodeId, Long> current, Map<InodeId, Long> previous) {}
+
+  /**
+   * Creates an empty tracker.
+   *
+   * @param sizeMax the maximum number of tracked inodes
+   * @param hasPredecessor whether another worker has served the kernel until now
+   */
+  public KernelNameTracker(LongSupplier nanoTime, int sizeMax, boolean hasPredecessor) {
+    long now = nanoTime.getAsLong();
+    this.nanoTime = nanoTime;
+    this.generationSizeMax = sizeMax / 2;
+    this.inherited = hasPredecessor ? now + LIFETIME_NANOS : now;
+    this.generation = new Generation(now - 2 * LIFETIME_NANOS, Map.of(), Map.of());
+  }
+
+  /**
+   * Records that the kernel may be about to get a name of this inode.
+   *
+   * @return false if the tracker is full; the kernel must then not cache the name
+   */
+  public boolean add(InodeId inode) {
+    long now = nanoTime.getAsLong();
+    Generation latest = now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
+    if (latest.current.size() >= generationSizeMax) {
+      return false;
+    }
+    latest.current.merge(inode, now + LIFETIME_NANOS, Math::max);
+    return true;
+  }
+
+  private synchronized Generation rotate(long now) {
+    if (now - generation.start >= LIFETIME_NANOS) {
+      generation = new Generation(now, new ConcurrentHashMap<>(), generation.current);
+    }
+    return generation;
+  }
+
+  /** Returns how long the kernel may still resolve a name of this inode from its cache. */
+  public int millisLeft(InodeId inode) {
+    Generation latest = generation;
+    return millisUntil(
+        Math.max(
+            latest.current.getOrDefault(inode, inherited),
+            latest.previous.getOrDefault(inode, inherited)));
+  }
+
+  /** Returns an upper bound of {@link #millisLeft(InodeId)} for all inodes. */
+  public int millisLeft() {
+    return millisUntil(Math.max(inherited, generation.start + 2 * LIFETIME_NANOS));
+  }
+
+  private int millisUntil(long deadline) {
+    long nanos = Math.min(deadline - nanoTime.getAsLong(), LIFETIME_NANOS);
+    return (int) TimeUnit.NANOSECONDS.toMillis(Math.max(0, nanos));
+  }
+}

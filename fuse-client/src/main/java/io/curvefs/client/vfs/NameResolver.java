@@ -1,0 +1,177 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.KernelNameTracker;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Timestamp;
+import java.time.Duration;
+
+/**
+ * Resolves names for the kernel, and decides how long it may cache them.
+ *
+ * <p>Invariant: once a change to a name has returned, no call that starts later on any host
+ * resolves the old name. A lookup is answered under a lease or by the leader, and the kernel caches
+ * only {@linkplain NamespaceClient#pinName pinned} names, which the leader does not change before
+ * they have expired. {@link MetaOptions#unleasedNameTimeout} lists the options that relax this.
+ *
+ * <p>A call that overlaps a change can find its inode gone after the lookup. It gets ESTALE, and
+ * Linux walks the path again, but only once. Each ESTALE therefore starts a <i>retry period</i>, in
+ * which names without a lease keep their file available briefly. Thread-safe.
+ */
+public final class NameResolver {
+  /** Long enough for a path walk on a slow cluster. */
+  public static final Duration RETRY_PERIOD = Duration.ofSeconds(10);
+
+  /**
+   * Names are pinned only in a directory that has been unchanged for this long, so that changes in
+   * an active directory do not wait. Consistency depends neither on this period nor on the wall
+   * clock.
+   */
+  private static final long QUIET_SECONDS = 10;
+
+  /** NAME_MAX of Linux. */
+  private static final int NAME_BYTES_MAX = 255;
+
+  /** Maximum lookup attempts for a file that other mounts keep replacing. */
+  private static final int LOOKUPS_MAX = 100;
+
+  private final NamespaceClient namespace;
+  private final AttributeSource source;
+  private final OpenRetryInodeHolds lookedUp;
+  private final RetryingThreads retrying;
+  private volatile long retryPeriodEnd = System.nanoTime();
+
+  /** Supplies attributes as this mount reports them. */
+  @FunctionalInterface
+  interface AttributeSource {
+    Attributes attributes(InodeId inode) throws ErrorCodeException;
+  }
+
+  /** Decides how long the kernel may cache the entries of one directory. */
+  @FunctionalInterface
+  public interface EntryTimeouts {
+    /** Returns the timeout, which starts now: nothing that can block may precede the reply. */
+    Duration grant(ByteString name, Attributes child);
+  }
+
+  NameResolver(NamespaceClient namespace, AttributeSource source) {
+    this.namespace = namespace;
+    this.source = source;
+    this.lookedUp = new OpenRetryInodeHolds(namespace);
+    this.retrying = new RetryingThreads(namespace.state());
+    if (!retrying.isEmpty()) {
+      startRetryPeriod();
+    }
+    namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
+  }
+
+  /** Returns the inode that a name resolves to, possibly from the cache. */
+  InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
+    if (name.size() > NAME_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
+    }
+    return namespace.child(parent, name);
+  }
+
+  /**
+   * Serves a lookup.
+   *
+   * @throws ErrorCodeException ENOENT if there is no such name
+   */
+  public Attributes lookup(InodeId parent, ByteString name) throws ErrorCodeException {
+    if (!isRetryPeriod() || namespace.isLeased(parent, name) || name.size() > NAME_BYTES_MAX) {
+      InodeId cached = child(parent, name);
+      try {
+        Attributes found = source.attributes(cached);
+        if (found.nlink() > 0) {
+          return found;
+        }
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.ENOENT) {
+          throw e;
+        }
+      }
+    }
+    return lookupAndHold(parent, name);
+  }
+
+  /** Looks a name up at the metaserver; its file stays available for the open that follows. */
+  Attributes lookupAndHold(InodeId parent, ByteString name) throws ErrorCodeException {
+    for (int attempts = 1; ; attempts++) {
+      InodeId child = namespace.fetchChild(parent, name);
+      try {
+        lookedUp.hold(namespace.attributes(child));
+        return source.attributes(child);
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.ENOENT || attempts == LOOKUPS_MAX) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  /** The attributes of a symbolic link, even if it was removed just after its lookup. */
+  Attributes link(InodeId inode) throws ErrorCodeException {
+    Attributes held = lookedUp.held(inode);
+    return held != null ? held : namespace.attributes(inode);
+  }
+
+  /**
+   * Returns the timeouts for one reply to the kernel.
+   *
+   * @param now the wall clock time
+   * @param noOpen whether the kernel skips opens, so that no name needs to be current
+   */
+  public EntryTimeouts entryTimeouts(InodeId parent, Timestamp now, boolean noOpen) {
+    MetaOptions options = namespace.options();
+    Duration pinned =
+        options.entryTimeout().compareTo(KernelNameTracker.TIMEOUT_MAX) < 0
+            ? options.entryTimeout()
+            : KernelNameTracker.TIMEOUT_MAX;
+    boolean mayPin = !pinned.isZero() && isQuiet(parent, now);
+    return (name, child) -> {
+      Duration unleased =
+          noOpen ? options.entryTimeout() : options.unleasedNameTimeout(child.isRegular());
+      if (!unleased.isZero()) {
+        return !isRetryPeriod() || namespace.isLeased(parent, name) ? unleased : Duration.ZERO;
+      }
+      return mayPin && namespace.pinName(parent, name, child.id()) ? pinned : Duration.ZERO;
+    };
+  }
+
+  /** A change time far in the future comes from a host with a wrong clock. */
+  private boolean isQuiet(InodeId directory, Timestamp now) {
+    Attributes leased = namespace.leasedAttributes(directory);
+    return leased != null && Math.abs(now.getSeconds() - leased.ctimeSeconds()) > QUIET_SECONDS;
+  }
+
+  /**
+   * To be called before any request fails with ESTALE.
+   *
+   * @param thread the caller's thread id, or 0 if unknown
+   */
+  public void expectRetry(int thread) {
+    startRetryPeriod();
+    retrying.add(thread);
+  }
+
+  /** Whether an open may be the retry after an ESTALE. Call it once for each open. */
+  public boolean isRetry(int thread) {
+    return retrying.take(thread);
+  }
+
+  private void startRetryPeriod() {
+    retryPeriodEnd = System.nanoTime() + RETRY_PERIOD.toNanos();
+  }
+
+  private boolean isRetryPeriod() {
+    return retryPeriodEnd - System.nanoTime() > 0;
+  }
+}

@@ -1,0 +1,40 @@
+package io.curvefs.client.meta.lease;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import java.util.Random;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+
+class KernelNameTrackerTest {
+  private final AtomicLong now = new AtomicLong();
+
+  @Test
+  void each_inode_has_exactly_the_deadline_of_its_last_name() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 1000, false);
+    Random random = new Random(1);
+    long[] deadlines = new long[20];
+    assertThat(tracker.millisLeft()).isZero();
+    for (int step = 0; step < 2000; step++) {
+      int added = random.nextInt(deadlines.length);
+      assertThat(tracker.add(new InodeId(added + 1))).isTrue();
+      deadlines[added] = now.get() + KernelNameTracker.LIFETIME_NANOS;
+      now.addAndGet(random.nextInt(step % 20 == 0 ? 5000 : 400) * 1_000_000L);
+      for (int i = 0; i < deadlines.length; i++) {
+        assertThat(tracker.millisLeft(new InodeId(i + 1)))
+            .isEqualTo(Math.max(0, deadlines[i] - now.get()) / 1_000_000)
+            .isLessThanOrEqualTo(tracker.millisLeft());
+      }
+    }
+  }
+
+  @Test
+  void a_full_tracker_refuses_names_until_earlier_ones_expire() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 2, false);
+    assertThat(tracker.add(new InodeId(1))).isTrue();
+    assertThat(tracker.add(new InodeId(2))).isFalse();
+    now.addAndGet(KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(2))).isTrue();
+  }
+}

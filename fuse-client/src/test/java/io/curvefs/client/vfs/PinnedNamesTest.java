@@ -1,0 +1,256 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.OnLocalMount.CALLER;
+import static io.curvefs.client.vfs.OnLocalMount.name;
+import static io.curvefs.client.vfs.OnLocalMount.refusal;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** No change to a name returns while the kernel of another mount may cache that name. */
+@Timeout(120)
+class PinnedNamesTest {
+  private static final Duration SECOND = Duration.ofSeconds(1);
+  private static final MetaOptions DEFAULTS = options(1, 1, 0, true);
+  private static final InodeId ROOT = InodeId.ROOT;
+  private static LocalCluster cluster;
+  private static int number;
+  private String fileSystem;
+  private LocalMount reader;
+
+  /** Has no leases, like a command. */
+  private LocalMount writer;
+
+  private static MetaOptions options(int attributes, int entries, int opens, boolean leases) {
+    return new MetaOptions(
+        Duration.ofSeconds(attributes),
+        Duration.ofSeconds(entries),
+        Duration.ZERO,
+        Duration.ofSeconds(opens),
+        Duration.ofMinutes(1),
+        1000,
+        leases,
+        null);
+  }
+
+  @BeforeAll
+  static void start(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 3, 2);
+  }
+
+  @AfterAll
+  static void stop() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void mount() throws IOException {
+    fileSystem = "fs" + ++number;
+    cluster.createFileSystem(fileSystem);
+    reader = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory());
+    writer = new LocalMount(cluster, fileSystem);
+  }
+
+  @AfterEach
+  void unmount() throws IOException {
+    reader.close();
+    writer.close();
+  }
+
+  private Attributes make(InodeId parent, String entry, FileType type) throws IOException {
+    return reader.vfs.make(CALLER, parent, name(entry), type, 0755, 0);
+  }
+
+  /** Makes a directory whose changes are transactions, because it is not in its parent's group. */
+  private String directoryInAnotherGroup() throws IOException {
+    while (true) {
+      String entry = "d" + ++number;
+      if (!reader
+          .meta
+          .groupOf(make(ROOT, entry, FileType.DIRECTORY).id())
+          .equals(reader.meta.groupOf(ROOT))) {
+        return entry;
+      }
+    }
+  }
+
+  /** Looks a name up as the kernel does, some seconds after the last change of its directory. */
+  private static Duration timeout(LocalMount mount, String entry, int seconds) throws IOException {
+    Timestamp now =
+        Timestamp.newBuilder()
+            .setSeconds(mount.vfs.attributes(ROOT).ctimeSeconds() + seconds)
+            .build();
+    Attributes child = mount.vfs.paths().lookup(ROOT, name(entry));
+    return mount.vfs.paths().entryTimeouts(ROOT, now, false).grant(name(entry), child);
+  }
+
+  /** Gives names to the reader's kernel, and returns the time until which it caches them. */
+  private long pin(String... entries) throws Exception {
+    AtomicLong start = new AtomicLong();
+    WritebackFixture.awaitThat(
+        "a timeout for each name",
+        () -> {
+          start.set(System.nanoTime());
+          boolean all = true;
+          for (String entry : entries) {
+            all &= timeout(reader, entry, 60).equals(SECOND);
+          }
+          return all;
+        });
+    return start.get() + SECOND.toNanos();
+  }
+
+  @Test
+  void every_way_to_remove_a_name_waits_until_it_has_expired() throws Exception {
+    for (String file : List.of("removed", "renamed", "replaced", "exchanged", "new", "other")) {
+      make(ROOT, file, FileType.REGULAR);
+    }
+    String removed = directoryInAnotherGroup();
+    String moved = directoryInAnotherGroup();
+    InodeId target = make(ROOT, "target", FileType.DIRECTORY).id();
+    VfsRenameAndLink renames = writer.vfs.renames();
+    Map<String, LocalCluster.Work<IOException>> changes =
+        Map.of(
+            "removed",
+            () -> writer.vfs.unlink(ROOT, name("removed")),
+            "renamed",
+            () -> renames.rename(ROOT, name("renamed"), ROOT, name("elsewhere")),
+            "replaced",
+            () -> renames.rename(ROOT, name("new"), ROOT, name("replaced")),
+            "exchanged",
+            () -> renames.exchange(ROOT, name("other"), ROOT, name("exchanged")),
+            removed,
+            () -> writer.vfs.removeDirectory(ROOT, name(removed)),
+            moved,
+            () -> renames.rename(ROOT, name(moved), target, name(moved)));
+    long expiry = pin(changes.keySet().toArray(String[]::new));
+    Map<String, FutureTask<Long>> returned = new HashMap<>();
+    changes.forEach(
+        (entry, change) ->
+            returned.put(
+                entry,
+                new FutureTask<>(
+                    () -> {
+                      change.run();
+                      return System.nanoTime();
+                    })));
+    returned.values().forEach(task -> new Thread(task).start());
+    for (String entry : changes.keySet()) {
+      assertThat(returned.get(entry).get()).as(entry).isGreaterThan(expiry);
+    }
+    assertThat(refusal(() -> reader.vfs.paths().lookup(ROOT, name("renamed"))))
+        .isEqualTo(ErrorCode.ENOENT);
+    assertThat(cluster.nameWaits()).isPositive();
+  }
+
+  @Test
+  void nothing_waits_for_its_own_kernel_or_for_a_name_that_it_keeps() throws Exception {
+    make(ROOT, "own", FileType.REGULAR);
+    InodeId kept = make(ROOT, "kept", FileType.REGULAR).id();
+    make(ROOT, "unused", FileType.REGULAR);
+    String directory = directoryInAnotherGroup();
+    pin("own", "kept", directory);
+    double before = cluster.nameWaits();
+    reader.vfs.removeDirectory(ROOT, name(directory));
+    reader.vfs.unlink(ROOT, name("own"));
+    writer.vfs.unlink(ROOT, name("unused"));
+    writer.vfs.renames().link(kept, ROOT, name("second"));
+    writer.vfs.setAttributes(SetAttributes.newBuilder().setInode(kept.value()).setMode(0600));
+    assertThat(cluster.nameWaits()).isEqualTo(before);
+  }
+
+  @Test
+  void a_name_stays_pinned_after_a_recall_and_after_a_rename_by_its_own_mount() throws Exception {
+    InodeId file = make(ROOT, "file", FileType.REGULAR).id();
+    long expiry = pin("file");
+    reader.vfs.renames().rename(ROOT, name("file"), ROOT, name("moved"));
+    writer.vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0600));
+    writer.vfs.unlink(ROOT, name("moved"));
+    assertThat(System.nanoTime()).isGreaterThan(expiry);
+  }
+
+  @Test
+  void a_new_worker_reports_the_names_of_its_predecessor() throws Exception {
+    make(ROOT, "file", FileType.REGULAR);
+    long expiry = pin("file");
+    MountState left = reader.vfs.state().afterCrash();
+    reader.meta.detach();
+    reader.crash();
+    reader = new LocalMount(cluster, fileSystem, DEFAULTS, left);
+    writer.vfs.unlink(ROOT, name("file"));
+    assertThat(System.nanoTime()).isGreaterThan(expiry);
+  }
+
+  @Test
+  void a_new_leader_waits_for_the_names_of_earlier_terms() throws Exception {
+    make(ROOT, "file", FileType.REGULAR);
+    long expiry = pin("file");
+    cluster.running().forEach(server -> cluster.server(server).transferLeadership());
+    writer.vfs.unlink(ROOT, name("file"));
+    assertThat(System.nanoTime()).isGreaterThan(expiry);
+  }
+
+  @Test
+  void a_name_in_an_active_directory_is_served_from_the_lease_without_a_timeout() throws Exception {
+    make(ROOT, "file", FileType.REGULAR);
+    pin("file");
+    double before = reader.requests("LOOKUP");
+    assertThat(timeout(reader, "file", 5)).isZero();
+    assertThat(reader.requests("LOOKUP")).isEqualTo(before);
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "1,1,0,true,0,0",
+    "1,60,0,true,0,0",
+    "60,60,0,true,0,60",
+    "1,60,0,false,0,60",
+    "90,90,60,true,60,90",
+    "60,60,60,true,60,60"
+  })
+  void only_explicit_options_let_a_name_be_stale(
+      int attributes, int entries, int opens, boolean leases, int fileSeconds, int directorySeconds)
+      throws Exception {
+    make(ROOT, "file", FileType.REGULAR);
+    make(ROOT, "directory", FileType.DIRECTORY);
+    try (LocalMount mount =
+        new LocalMount(
+            cluster,
+            fileSystem,
+            options(attributes, entries, opens, leases),
+            MountState.inMemory())) {
+      assertThat(timeout(mount, "file", 0)).hasSeconds(fileSeconds);
+      assertThat(timeout(mount, "directory", 0)).hasSeconds(directorySeconds);
+      writer.vfs.renames().rename(ROOT, name("file"), ROOT, name("moved"));
+      if (fileSeconds == 0) {
+        assertThat(refusal(() -> timeout(mount, "file", 0))).isEqualTo(ErrorCode.ENOENT);
+      }
+    }
+  }
+}

@@ -1,0 +1,106 @@
+package io.curvefs.metaserver.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import java.util.Collection;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks, for one leader term, until when the kernels of mounts may resolve an inode's names from
+ * their caches. A mount cannot invalidate those names before it acknowledges a recall, so it
+ * reports their remaining time instead. Invariant: an inode loses no name before the deadlines of
+ * all other sessions have passed. Thread-safe.
+ */
+public final class KernelNameDeadlines {
+  /** Limits the delay that one report can cause. */
+  private static final int MILLIS_MAX = 3000;
+
+  private final LongSupplier nanoTime;
+
+  /** In the order of their last report, so that each is dropped soon after it has passed. */
+  @GuardedBy("this")
+  private final Map<FileKey, Deadlines> byInode = new LinkedHashMap<>();
+
+  /** For the names that were cached under the leases of earlier leaders. */
+  @GuardedBy("this")
+  private final Deadlines anyInode;
+
+  /** The latest deadline, and the latest one of all sessions but the one that reported it. */
+  private static final class Deadlines {
+    long latest;
+    int latestSession;
+    long ofOthers;
+
+    Deadlines(long now) {
+      latest = now;
+      ofOthers = now;
+    }
+
+    void add(int session, long deadline) {
+      if (deadline - latest > 0) {
+        ofOthers = session == latestSession ? ofOthers : latest;
+        latest = deadline;
+        latestSession = session;
+      } else if (session != latestSession && deadline - ofOthers > 0) {
+        ofOthers = deadline;
+      }
+    }
+
+    long except(int session) {
+      return session == latestSession ? ofOthers : latest;
+    }
+  }
+
+  public KernelNameDeadlines(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+    this.anyInode = new Deadlines(nanoTime.getAsLong());
+  }
+
+  /** Records a session's report. Call it before the recall counts as acknowledged. */
+  public synchronized void add(SessionId session, FileKey inode, int millis) {
+    long now = nanoTime.getAsLong();
+    Iterator<Deadlines> oldest = byInode.values().iterator();
+    while (oldest.hasNext() && oldest.next().latest - now <= 0) {
+      oldest.remove();
+    }
+    Deadlines deadlines = Objects.requireNonNullElse(byInode.remove(inode), new Deadlines(now));
+    deadlines.add(session.value(), now + nanos(millis));
+    byInode.put(inode, deadlines);
+  }
+
+  /** Records a report to a new leader, which does not know what the session had leased. */
+  public synchronized void addForAllInodes(SessionId session, int millis) {
+    anyInode.add(session.value(), nanoTime.getAsLong() + nanos(millis));
+  }
+
+  private static long nanos(int millis) {
+    return TimeUnit.MILLISECONDS.toNanos(Math.min(millis, MILLIS_MAX));
+  }
+
+  /**
+   * Returns how long inodes must keep their names, once their leases have been recalled.
+   *
+   * @param changer the requesting session, whose kernel updates its own cache; null if unknown
+   */
+  public synchronized long nanosLeft(
+      int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
+    int session = changer == null ? 0 : changer.value();
+    long now = nanoTime.getAsLong();
+    long left = Math.max(0, anyInode.except(session) - now);
+    for (InodeId inode : inodes) {
+      Deadlines deadlines = byInode.get(new FileKey(fileSystem, inode));
+      if (deadlines != null) {
+        left = Math.max(left, deadlines.except(session) - now);
+      }
+    }
+    return left;
+  }
+}
