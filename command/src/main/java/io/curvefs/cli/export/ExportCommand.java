@@ -134,10 +134,6 @@ public final class ExportCommand implements Callable<Integer> {
   }
 
   private Path resolveSource() throws IOException {
-    // An unset shell variable must not select the working directory.
-    if (source.toString().isEmpty()) {
-      throw new IllegalArgumentException("SRC is empty: name a directory or a file in a mount");
-    }
     Path root = source.toRealPath();
     if (MountTable.containing(root).isEmpty()) {
       throw new IOException(

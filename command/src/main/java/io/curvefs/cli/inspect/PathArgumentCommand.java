@@ -64,7 +64,7 @@ public abstract class PathArgumentCommand extends MetaServerRequestCommand {
   public @Nullable MountedPath detectMount(boolean followsLink) throws IOException {
     Path typed = FileNameCodec.path(first);
     boolean isPath = first.contains("/") || first.equals(".") || first.equals("..");
-    if (first.isEmpty() || !(isPath || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
+    if (!(isPath || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
       return null;
     }
     Path real = followsLink ? typed.toRealPath() : resolveWithoutFollowing(typed);
@@ -115,10 +115,6 @@ public abstract class PathArgumentCommand extends MetaServerRequestCommand {
    * @param path a path within the named file system; null for its root
    */
   public Inode find(UncachedMetadataReader reads, @Nullable String path) throws IOException {
-    // an unset shell variable must not select the whole file system
-    if (path != null && path.isEmpty()) {
-      throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
-    }
     try {
       return mounted != null
           ? reads.inode(mounted.inode(mounted.path))

@@ -60,9 +60,6 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
 
   @CanIgnoreReturnValue
   InodeId directory(MetaClient meta, String path) throws IOException {
-    if (path.isEmpty()) { // an unset shell variable must not select the whole file system
-      throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
-    }
     try {
       return new DirectoryPathResolver(namespace(meta)).find(bytes(path));
     } catch (ErrorCodeException e) {

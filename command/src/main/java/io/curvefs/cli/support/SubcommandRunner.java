@@ -105,7 +105,20 @@ public final class SubcommandRunner {
    * @return the exit status
    */
   public int run(String... args) {
-    return withStandardOptions(commandLineFor(args))
+    String[] expanded;
+    try {
+      expanded = ArgumentFiles.expand(args);
+    } catch (IOException e) {
+      System.err.println("curvefs: " + text(NioExceptionMessages.withReason(e)));
+      return CommandLine.ExitCode.SOFTWARE;
+    }
+    return withStandardOptions(commandLineFor(expanded))
+        .setExpandAtFiles(false)
+        .setExecutionStrategy(
+            parsed -> {
+              EmptyPathCheck.check(parsed);
+              return new CommandLine.RunLast().execute(parsed);
+            })
         .registerConverter(Path.class, FileNameCodec::path)
         .setUsageHelpWidth(110)
         .setExecutionExceptionHandler(
@@ -122,6 +135,6 @@ public final class SubcommandRunner {
               return CommandLine.ExitCode.SOFTWARE;
             })
         .setCaseInsensitiveEnumValuesAllowed(true)
-        .execute(args);
+        .execute(expanded);
   }
 }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.support.EmptyPathCheck;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.NioExceptionMessages;
@@ -37,7 +38,7 @@ import picocli.CommandLine.Parameters;
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs remove /mnt/train/imagenet-old")
-public final class RemoveCommand implements Callable<Integer> {
+public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.ReportsEmptyPaths {
   private static final int LISTED_MAX = 10_000;
 
   @Parameters(arity = "1..*", paramLabel = "PATH", description = "File or directory in a mount.")

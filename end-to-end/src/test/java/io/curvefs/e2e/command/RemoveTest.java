@@ -149,4 +149,13 @@ for tree in rights/{ours,rm}; do (
     assertThat(one.path("no/d")).exists();
     assertThat(local.resolve("f")).exists();
   }
+
+  @Test
+  void an_existing_path_is_not_an_argument_file() {
+    Shell.bash(
+        one.root(), "mkdir -p at/{cats,@a,@b}; cd at; echo cats | tee a > b; echo @b > list");
+
+    assertThat(Shell.bash(one.path("at"), Checkout.CURVEFS + " remove @a @list >&2; ls | xargs"))
+        .isEqualTo("a b cats list\n");
+  }
 }
