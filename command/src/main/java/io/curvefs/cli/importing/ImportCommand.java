@@ -30,12 +30,14 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
@@ -58,6 +60,9 @@ import picocli.CommandLine.Spec;
       "  curvefs import s3://public/coco/ /mnt/train/coco --anonymous --exclude test/"
     })
 public final class ImportCommand extends MetaServerRequestCommand {
+  /** The request that starts the job has at most 64 KiB. */
+  private static final int PATTERN_BYTES_MAX = 62 << 10;
+
   @Parameters(
       index = "0",
       paramLabel = "s3://BUCKET/PREFIX",
@@ -84,14 +89,16 @@ public final class ImportCommand extends MetaServerRequestCommand {
       names = "--include",
       paramLabel = "PATTERN",
       description =
-          "Import only paths that match a pattern as in .gitignore, such as '*.jpg' or 'train/'."
+          "Import only paths that match a pattern as in .gitignore, such as '*.{jpg,png}' or 'train/'."
               + " May be repeated.")
   private List<String> include = new ArrayList<>();
 
   @Option(
       names = "--exclude",
       paramLabel = "PATTERN",
-      description = "Leave out paths that match, even if they are included. May be repeated.")
+      description =
+          "Leave out paths that match, even if they are included. May be repeated."
+              + " After --exclude '*', the patterns select paths as in 'aws s3 sync'.")
   private List<String> exclude = new ArrayList<>();
 
   @Option(
@@ -138,7 +145,12 @@ public final class ImportCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     TreeJobRunner.requireThreads(threads);
     S3Prefix from = S3Prefix.parse(url);
-    ImportFilter filter = new ImportFilter(include, exclude);
+    ImportTree patterns = FilterArguments.translate(filterRules());
+    ImportFilter filter = new ImportFilter(patterns);
+    if (delete && patterns.getSerializedSize() > PATTERN_BYTES_MAX) {
+      throw new IllegalArgumentException(
+          "with --delete, the expanded patterns may have at most 62 KiB: use wildcards, or several imports");
+    }
     TreeDestination target = TreeDestination.resolve(destination);
     mounted = MountSourceAddress.parse(target.mount().source());
     try (AdminClient client = connect()) {
@@ -160,12 +172,27 @@ public final class ImportCommand extends MetaServerRequestCommand {
         }
         try (TreeJobHandle job =
             TreeJobHandle.start(
-                dryRun ? target.existing() : target.path(), request(source, from, target))) {
+                dryRun ? target.existing() : target.path(),
+                request(source, from, target, patterns))) {
           sender.start(new ParallelLister(listing, from.prefix(), threads), job);
           return await(job, sender, report);
         }
       }
     }
+  }
+
+  private List<FilterArguments.Rule> filterRules() {
+    Iterator<String> included = include.iterator();
+    Iterator<String> excluded = exclude.iterator();
+    List<FilterArguments.Rule> rules = new ArrayList<>();
+    for (OptionSpec option : spec.commandLine().getParseResult().matchedOptions()) {
+      if (option.longestName().equals("--include")) {
+        rules.add(new FilterArguments.Rule(true, included.next()));
+      } else if (option.longestName().equals("--exclude")) {
+        rules.add(new FilterArguments.Rule(false, excluded.next()));
+      }
+    }
+    return rules;
   }
 
   /** A mistyped prefix must not look like a successful import. */
@@ -177,14 +204,13 @@ public final class ImportCommand extends MetaServerRequestCommand {
     }
   }
 
-  private TreeRequest request(ImportSource source, S3Prefix from, TreeDestination target)
+  private TreeRequest request(
+      ImportSource source, S3Prefix from, TreeDestination target, ImportTree patterns)
       throws IOException {
     ImportTree.Builder tree =
-        ImportTree.newBuilder()
+        (delete ? patterns.toBuilder() : ImportTree.newBuilder())
             .setSource(source)
             .setPrefix(from.prefix())
-            .addAllInclude(include)
-            .addAllExclude(exclude)
             .setDelete(delete)
             .setDryRun(dryRun)
             .setNoDestination(dryRun && !Files.exists(target.path()))
@@ -201,6 +227,10 @@ public final class ImportCommand extends MetaServerRequestCommand {
     TreeStatus last = TreeJobRunner.await(job, report);
     report.printResult(!last.hasFailure());
     if (!last.hasFailure()) {
+      String example = sender.exampleIfNoFileIncluded();
+      if (example != null && !(include.isEmpty() && exclude.isEmpty())) {
+        report.warnNothingSelected(example);
+      }
       return report.hasSkipped() ? 1 : 0;
     }
     // If the listing fails, the job ends as if interrupted, and the sender knows why.

@@ -87,6 +87,13 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     System.err.println("curvefs: interrupted: run the same command again to resume");
   }
 
+  void warnNothingSelected(String example) {
+    System.err.printf(
+        "curvefs: warning: the filters select no file: patterns apply to paths below the prefix,"
+            + " such as '%s', and --exclude overrides --include unless --exclude '*' comes first%n",
+        TerminalEscaper.escape(example));
+  }
+
   boolean hasSkipped() {
     return count(TreeJobContext.SKIPPED) > 0;
   }

@@ -39,6 +39,8 @@ final class ImportSender {
   private final AtomicLong excluded = new AtomicLong();
   private final AtomicReference<@Nullable Throwable> failure = new AtomicReference<>();
   private volatile boolean isListed;
+  private volatile boolean hasIncludedFile;
+  private volatile @Nullable String excludedFile;
 
   /** The filter accepts the keys to import, without the prefix. */
   ImportSender(String prefix, Predicate<String> filter, boolean acceptsArchived) {
@@ -63,6 +65,11 @@ final class ImportSender {
 
   long excluded() {
     return excluded.get();
+  }
+
+  /** Returns the path of an excluded file if the filter has accepted at most directories. */
+  @Nullable String exampleIfNoFileIncluded() {
+    return hasIncludedFile ? null : excludedFile;
   }
 
   /** Whether the listing has ended successfully. */
@@ -90,7 +97,11 @@ final class ImportSender {
     ImportPage.Builder page = ImportPage.newBuilder();
     for (SourceObject object : objects) {
       String path = object.key().substring(prefix.length());
+      boolean isFile = !object.key().endsWith("/");
       if (filter.test(path)) {
+        if (isFile) {
+          hasIncludedFile = true;
+        }
         Instant modified = object.modified();
         page.addEntries(
             ImportEntry.newBuilder()
@@ -103,6 +114,8 @@ final class ImportSender {
                         .setSeconds(modified.getEpochSecond())
                         .setNanos(modified.getNano()))
                 .setProblem(problem(object)));
+      } else if (isFile) {
+        excludedFile = path;
       }
     }
     included.addAndGet(page.getEntriesCount());

@@ -206,4 +206,21 @@ class ImportTest {
 
     assertThat(destination).doesNotExist();
   }
+
+  @Test
+  void filters_of_the_aws_command_select_and_delete_and_an_empty_selection_warns() {
+    for (String key : new String[] {"d/a.jpg", "d/b.png", "d/c.txt"}) {
+      bucket.put("set/" + key, "1");
+    }
+
+    assertThat(importWithKeys("--include", "set/d/*").ok().err()).contains("select no file", "'d/");
+    assertThat(run("--exclude", "*", "--include", "*.{jpg,png}").ok().err())
+        .doesNotContain("warning");
+    assertThat(Shell.bash(destination, "echo d/*")).isEqualTo("d/a.jpg d/b.png\n");
+
+    bucket.delete("set/d/a.jpg");
+    bucket.delete("set/d/b.png");
+    run("--delete", "--exclude=*", "--include=d/*", "--exclude=*g", "--include=*.png").ok();
+    assertThat(Shell.bash(destination, "echo d/*")).isEqualTo("d/a.jpg d/c.txt\n");
+  }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.proto.ImportTree;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.IntPredicate;
@@ -12,21 +13,36 @@ import java.util.function.IntPredicate;
 public final class ImportFilter {
   private final List<Glob> include;
   private final List<Glob> exclude;
+  private final List<Integer> overriddenExcludes;
 
   /**
    * Compiles the patterns.
    *
    * @throws IllegalArgumentException if one is malformed
    */
-  public ImportFilter(List<String> include, List<String> exclude) {
-    this.include = include.stream().map(Glob::new).toList();
-    this.exclude = exclude.stream().map(Glob::new).toList();
+  public ImportFilter(ImportTree request) {
+    include = request.getIncludeList().stream().map(Glob::new).toList();
+    exclude = request.getExcludeList().stream().map(Glob::new).toList();
+    overriddenExcludes = request.getOverriddenExcludesList();
   }
 
   /** Whether to import a path. That of a directory ends in a slash. */
   public boolean accepts(String path) {
-    return (include.isEmpty() || include.stream().anyMatch(glob -> glob.matches(path)))
-        && (exclude.isEmpty() || exclude.stream().noneMatch(glob -> glob.matches(path)));
+    int excluded = lastMatch(exclude, path);
+    int included = lastMatch(include, path);
+    if (included < 0) {
+      return include.isEmpty() && excluded < 0;
+    }
+    return excluded < (included < overriddenExcludes.size() ? overriddenExcludes.get(included) : 0);
+  }
+
+  /** Returns the index of the last pattern that matches, or -1. */
+  private static int lastMatch(List<Glob> globs, String path) {
+    int at = globs.size() - 1;
+    while (at >= 0 && !globs.get(at).matches(path)) {
+      at--;
+    }
+    return at;
   }
 
   private enum Repetition {
@@ -44,13 +60,20 @@ public final class ImportFilter {
     private final List<Step> steps = new ArrayList<>();
     private final boolean directoriesOnly;
 
+    /**
+     * Text that every matching path contains. It rules out most patterns of a long list cheaply.
+     */
+    private final String[] literals;
+
     Glob(String pattern) {
       directoriesOnly = pattern.endsWith("/");
       String body = directoriesOnly ? pattern.substring(0, pattern.length() - 1) : pattern;
       if (!body.contains("/")) {
         steps.add(ANY_DIRECTORIES);
       }
-      int[] text = body.replaceFirst("^[.]?/", "").codePoints().toArray();
+      String relative = body.replaceFirst("^[.]?/", "");
+      literals = relative.split("(?s)[*?/]+|[\\[\\\\].*", -1);
+      int[] text = relative.codePoints().toArray();
       if (text.length == 0 || pattern.startsWith("s3://")) {
         throw new IllegalArgumentException(
             "'%s' is not a pattern for paths below the prefix, such as '*.jpg' or 'val/'"
@@ -103,6 +126,11 @@ public final class ImportFilter {
 
     /** Whether the pattern matches the path or one of its directories. */
     boolean matches(String path) {
+      for (String literal : literals) {
+        if (!path.contains(literal)) {
+          return false;
+        }
+      }
       int[] text = path.codePoints().toArray();
       boolean[] ends = new boolean[text.length + 1]; // where the steps so far can end
       ends[0] = true;

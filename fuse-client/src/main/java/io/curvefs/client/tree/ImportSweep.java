@@ -32,7 +32,7 @@ final class ImportSweep {
   ImportSweep(ImportContext context) throws ErrorCodeException {
     this.context = context;
     try {
-      filter = new ImportFilter(context.request.getIncludeList(), context.request.getExcludeList());
+      filter = new ImportFilter(context.request);
     } catch (IllegalArgumentException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL, String.valueOf(e.getMessage()));
     }

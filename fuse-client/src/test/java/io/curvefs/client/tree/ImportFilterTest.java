@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 
+import io.curvefs.proto.ImportTree;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -28,8 +29,8 @@ class ImportFilterTest {
     "a+(b).c, a+(b).c, aa(b)xc"
   })
   void a_pattern_matches_as_in_gitignore(String pattern, String matching, String other) {
-    ImportFilter include = new ImportFilter(List.of(pattern), List.of());
-    ImportFilter exclude = new ImportFilter(List.of(), List.of(pattern));
+    ImportFilter include = filter(List.of(pattern), List.of());
+    ImportFilter exclude = filter(List.of(), List.of(pattern));
 
     assertThat(include.accepts(matching)).isTrue();
     assertThat(include.accepts(other)).isFalse();
@@ -39,7 +40,7 @@ class ImportFilterTest {
 
   @Test
   void an_exclusion_overrides_any_inclusion() {
-    ImportFilter filter = new ImportFilter(List.of("*.jpg", "*.png"), List.of("test/"));
+    ImportFilter filter = filter(List.of("*.jpg", "*.png"), List.of("test/"));
 
     assertThat(List.of("a.jpg", "b.png", "c.txt", "test/a.jpg"))
         .filteredOn(filter::accepts)
@@ -49,7 +50,11 @@ class ImportFilterTest {
   @ParameterizedTest
   @ValueSource(strings = {"", "/", "a[", "a[0-", "s3://bucket/a"})
   void a_malformed_pattern_is_rejected(String pattern) {
-    assertThatIllegalArgumentException()
-        .isThrownBy(() -> new ImportFilter(List.of(pattern), List.of()));
+    assertThatIllegalArgumentException().isThrownBy(() -> filter(List.of(pattern), List.of()));
+  }
+
+  private static ImportFilter filter(List<String> include, List<String> exclude) {
+    return new ImportFilter(
+        ImportTree.newBuilder().addAllInclude(include).addAllExclude(exclude).build());
   }
 }
