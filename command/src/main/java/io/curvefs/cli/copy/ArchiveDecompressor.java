@@ -1,30 +1,30 @@
 package io.curvefs.cli.copy;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.support.CompressionFormat;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
-import java.util.Arrays;
 import org.apache.commons.compress.archivers.tar.TarConstants;
 import org.apache.commons.compress.compressors.bzip2.BZip2CompressorInputStream;
 import org.apache.commons.compress.compressors.gzip.GzipCompressorInputStream;
 
 /**
- * Returns the bytes of a tar archive, which may be compressed with gzip or bzip2. The format is
- * recognized by content. Not thread-safe.
+ * Returns the bytes of a tar archive, which may be compressed. The format is recognized by content.
+ * Not thread-safe.
  */
 final class ArchiveDecompressor extends InputStream {
   private static final int BUFFER_BYTES = 64 << 10;
 
   private final InputStream compressed;
-  private final boolean isGzip;
+  private final CompressionFormat format;
   private InputStream member;
 
-  private ArchiveDecompressor(InputStream compressed, boolean isGzip) throws IOException {
+  private ArchiveDecompressor(InputStream compressed, CompressionFormat format) throws IOException {
     this.compressed = compressed;
-    this.isGzip = isGzip;
+    this.format = format;
     this.member = openMember();
   }
 
@@ -42,21 +42,31 @@ final class ArchiveDecompressor extends InputStream {
     if (TarSource.isHeader(start)) { // a file name may begin like a magic number
       return in;
     }
-    boolean isGzip = GzipCompressorInputStream.matches(start, start.length);
-    if (isGzip || BZip2CompressorInputStream.matches(start, start.length)) {
-      return new BufferedInputStream(new ArchiveDecompressor(in, isGzip), BUFFER_BYTES);
+    CompressionFormat format = CompressionFormat.ofContent(start).orElse(null);
+    if (format == null) {
+      return in;
     }
-    CompressionFormat other = CompressionFormat.ofContent(start).orElse(null);
-    if (other == CompressionFormat.ZIP) {
-      throw new IOException(
-          "the file is a zip archive: unpack it to a local directory and copy that");
+    InputStream plain =
+        switch (format) {
+          case GZIP, BZIP2 -> new ArchiveDecompressor(in, format);
+          case XZ, ZSTD, LZ4 -> ExternalDecompressor.start(in, format);
+          case ZIP ->
+              throw new IOException(
+                  "the file is a zip archive: unpack it to a local directory and copy that, or use"
+                      + " 'bsdtar cf - @ARCHIVE | curvefs copy - DST'");
+        };
+    return new BufferedInputStream(plain, BUFFER_BYTES);
+  }
+
+  /** Skips to the next byte that is not zero, or to the end, and returns the distance. */
+  @CanIgnoreReturnValue
+  static long skipZeros(InputStream in) throws IOException {
+    long count = 0;
+    for (in.mark(1); in.read() == 0; in.mark(1)) {
+      count++;
     }
-    if (other != null) {
-      throw new IOException(
-          "the file is compressed with %s: use '%s ARCHIVE | curvefs copy - DST'"
-              .formatted(other.program(), other.decompressCommand()));
-    }
-    return in;
+    in.reset();
+    return count;
   }
 
   static byte[] peek(InputStream in, int count) throws IOException {
@@ -68,9 +78,9 @@ final class ArchiveDecompressor extends InputStream {
 
   private InputStream openMember() throws IOException {
     try {
-      return isGzip
+      return format == CompressionFormat.GZIP
           ? new GzipCompressorInputStream(compressed)
-          : new BZip2CompressorInputStream(compressed, true);
+          : new BZip2CompressorInputStream(compressed);
     } catch (IOException e) {
       throw explained(e);
     }
@@ -85,9 +95,19 @@ final class ArchiveDecompressor extends InputStream {
       } catch (IOException e) {
         throw explained(e);
       }
-      // Parallel compressors write several gzip members, and some tars pad the last with zeros.
-      if (count >= 0 || !Arrays.equals(peek(compressed, 1), new byte[] {0x1f})) {
+      if (count >= 0) {
         return count;
+      }
+      // Parallel compressors and cat give several members, and bsdtar pads each with zeros.
+      skipZeros(compressed);
+      byte[] next = peek(compressed, CompressionFormat.MAGIC_BYTES_MAX);
+      if (next.length == 0) {
+        return -1;
+      }
+      if (CompressionFormat.ofContent(next).orElse(null) != format) {
+        throw new IOException(
+            "other data follows the compressed data: the archive is corrupt, or archives of"
+                + " different formats are concatenated; copy those separately");
       }
       member = openMember();
     }
@@ -114,6 +134,8 @@ final class ArchiveDecompressor extends InputStream {
 
   @Override
   public void close() throws IOException {
-    member.close();
+    try (compressed) {
+      member.close();
+    }
   }
 }

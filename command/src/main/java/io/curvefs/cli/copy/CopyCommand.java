@@ -27,15 +27,15 @@ import picocli.CommandLine.Parameters;
       "Copy a directory or a tar archive into a mount. Files are uploaded in parallel and created"
           + " in batches, which is much faster than cp or tar for small files.",
       "Modes, times and links are preserved, and owners if you have permission to set them."
-          + " A file appears only when it is complete. Files whose size and modification time"
-          + " match are not copied again, so the same command resumes an interrupted copy.",
+          + " A file appears only when it is complete. Files that DST already has"
+          + " are not copied again, so the same command resumes an interrupted copy.",
       "Entries that would leave DST are skipped. The exit status is 1 if any entry was skipped."
     },
     footerHeading = "%nExamples:%n",
     footer = {
       "  curvefs copy /data/imagenet /mnt/train/imagenet",
       "  curvefs copy imagenet.tar.gz /mnt/train/imagenet",
-      "  zstd -dc imagenet.tar.zst | curvefs copy - /mnt/train/imagenet",
+      "  cat shard-*.tar | curvefs copy - /mnt/train/imagenet",
       "  curvefs copy --check /data/imagenet /mnt/train/imagenet"
     })
 public final class CopyCommand implements Callable<Integer> {
@@ -43,7 +43,7 @@ public final class CopyCommand implements Callable<Integer> {
       index = "0",
       paramLabel = "SRC",
       description =
-          "A directory, or a tar archive, which may be compressed with gzip or bzip2."
+          "A directory, or a tar archive, which may be compressed with gzip, bzip2, xz, zstd or lz4."
               + " '-' reads an archive from standard input.")
   private Path source;
 
@@ -64,6 +64,13 @@ public final class CopyCommand implements Callable<Integer> {
       names = "--overwrite",
       description = "Also replace files whose size and modification time match.")
   private boolean overwrite;
+
+  @Option(
+      names = "--trust-times",
+      description =
+          "Keep files whose size and modification time match without comparing their bytes."
+              + " This resumes the copy of the same archive faster.")
+  private boolean trustTimes;
 
   @Option(
       names = "--threads",
@@ -133,6 +140,8 @@ public final class CopyCommand implements Callable<Integer> {
     CopyTree.Builder request =
         CopyTree.newBuilder()
             .setOverwrite(overwrite)
+            .setCompare(!trustTimes)
+            .setArchive(entries instanceof TarSource)
             .setNewDestination(isNew)
             .setDirectoryMode(0777 & ~ProcessStatus.umask());
     try (TreeJobHandle job =
@@ -145,6 +154,10 @@ public final class CopyCommand implements Callable<Integer> {
       thread.start();
       TreeStatus last = TreeJobRunner.await(job, report);
       Throwable failure = sender.failure();
+      entries.notes().forEach(report::note);
+      if (request.getArchive() && !trustTimes) {
+        report.warnIfNotCompared();
+      }
       report.copied(!last.hasFailure() && failure == null);
       if (failure != null && !(failure instanceof IOException)) {
         throw new IllegalStateException("reading the source failed unexpectedly", failure);

@@ -69,6 +69,19 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
     System.err.println("curvefs: interrupted: run the same command again to resume");
   }
 
+  void note(String text) {
+    progress.clear();
+    System.err.println("curvefs: " + text);
+  }
+
+  void warnIfNotCompared() {
+    if (count(CopyJob.UNCHANGED) > 0 && !counts.containsKey(CopyJob.COMPARED)) {
+      note(
+          "warning: the mount runs an older version, which compares only sizes and times:"
+              + " if the archive has changed, copy it with --overwrite");
+    }
+  }
+
   boolean hasSkipped() {
     return count(TreeJobContext.SKIPPED) > 0;
   }

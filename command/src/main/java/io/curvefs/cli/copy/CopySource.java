@@ -3,6 +3,7 @@ package io.curvefs.cli.copy;
 import io.curvefs.proto.CopyEntry;
 import java.io.Closeable;
 import java.io.IOException;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** The entries of a directory or an archive, one after the other. Not thread-safe. */
@@ -17,6 +18,11 @@ interface CopySource extends Closeable {
     UnreadableFileException(String reason) {
       super(reason);
     }
+  }
+
+  /** Returns what the user should know about the entries read so far. Any thread may call it. */
+  default List<String> notes() {
+    return List.of();
   }
 
   /** Skips the rest of the current entry and returns the next one, or null at the end. */

@@ -21,6 +21,9 @@ final class DirectorySource implements CopySource {
   private static final int SMALL_FILE_BYTES = CopyStreamWriter.SEGMENT_BYTES_MAX;
   private static final int READ_AHEAD_ENTRIES = 64;
 
+  /** The start of 1981. Tools that fix times use the epoch of Unix, or that of zip in 1980. */
+  private static final long REAL_MTIME_SECONDS_MIN = 347_155_200;
+
   /** An entry, with its data if it is a small file. */
   @SuppressWarnings("ArrayRecordComponent") // never compared or shared
   private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
@@ -89,6 +92,7 @@ final class DirectorySource implements CopySource {
   private static boolean isUnchanged(LocalTreeWalker.Found found) {
     try {
       return found.copy() != null
+          && found.entry().getInode().getMtime().getSeconds() >= REAL_MTIME_SECONDS_MIN
           && CopyRules.isUnchanged(found.entry().getInode(), LocalInode.of(found.copy()).inode());
     } catch (IOException e) {
       return false;

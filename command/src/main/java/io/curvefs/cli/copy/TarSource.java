@@ -16,6 +16,8 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CopyOnWriteArraySet;
 import org.apache.commons.compress.archivers.tar.TarArchiveEntry;
 import org.apache.commons.compress.archivers.tar.TarArchiveSparseEntry;
 import org.apache.commons.compress.archivers.tar.TarArchiveStructSparse;
@@ -26,10 +28,10 @@ import org.apache.commons.compress.archivers.zip.ZipEncodingHelper;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a tar archive in the v7, ustar, GNU or pax format. Commons Compress decodes the headers.
- * This class steps from one to the next, because that library's stream loses pax names that are not
- * UTF-8, strips the slash of long absolute names, rejects pax sparse files of 2 GiB or more, and
- * accepts bad checksums and an archive that is cut off between entries.
+ * Reads a tar archive in the v7, ustar, GNU or pax format, or several that are concatenated.
+ * Commons Compress decodes the headers. This class steps from one to the next, because that
+ * library's stream loses pax names that are not UTF-8, rejects pax sparse files of 2 GiB or more,
+ * and accepts bad checksums and an archive that is cut off between entries.
  */
 final class TarSource implements CopySource {
   private static final int RECORD_BYTES = TarConstants.DEFAULT_RCDSIZE;
@@ -43,8 +45,9 @@ final class TarSource implements CopySource {
   private static final ZipEncoding RAW = ZipEncodingHelper.getZipEncoding(ISO_8859_1);
 
   private final InputStream in;
-  private final PaxRecords global = new PaxRecords();
   private final byte[] scratch = new byte[64 << 10];
+  private final Set<String> notes = new CopyOnWriteArraySet<>();
+  private PaxRecords global = new PaxRecords();
 
   /** The number of bytes read, after decompression. */
   private long position;
@@ -60,12 +63,17 @@ final class TarSource implements CopySource {
 
   TarSource(InputStream archive) throws IOException {
     this.in = ArchiveDecompressor.open(archive);
-    byte[] first = ArchiveDecompressor.peek(in, RECORD_BYTES);
-    if (first.length == 0) {
-      throw new IOException("the archive is empty");
-    }
-    if (!isHeader(first) && !Arrays.equals(first, ZERO_RECORD)) {
-      throw notAnArchive();
+    try {
+      byte[] first = ArchiveDecompressor.peek(in, RECORD_BYTES);
+      if (first.length == 0) {
+        throw new IOException("the archive is empty");
+      }
+      if (!isHeader(first) && !Arrays.equals(first, ZERO_RECORD)) {
+        throw notAnArchive();
+      }
+    } catch (IOException e) {
+      in.close();
+      throw e;
     }
   }
 
@@ -86,11 +94,18 @@ final class TarSource implements CopySource {
     for (boolean isExtended = false; ; ) {
       skipTo(dataEnd + Math.floorMod(-dataEnd, RECORD_BYTES));
       long start = position;
+      if (!isExtended && ArchiveDecompressor.peek(in, 1).length == 0) {
+        throw new IOException(
+            "the archive has no end marker: it is truncated, or its writer did not close it."
+                + " All its entries were read; if any are missing, copy the complete archive");
+      }
       byte[] record = readHeader();
       try {
         if (Arrays.equals(record, ZERO_RECORD) && !isExtended) {
-          requireOnlyZeros();
-          return null;
+          if (!skipToNextArchive()) {
+            return null;
+          }
+          continue;
         }
         if (!isHeader(record)) {
           throw corrupt(start, "a header has a wrong checksum");
@@ -132,9 +147,10 @@ final class TarSource implements CopySource {
 
   private CopyEntry entry(TarArchiveEntry header, PaxRecords pax) throws IOException {
     String path = pax.text("GNU.sparse.name", pax.text("path", header.getName()));
-    ByteString target = bytes(pax.text("linkpath", header.getLinkName()));
+    String link = pax.text("linkpath", header.getLinkName());
+    ByteString target = bytes(link);
     long stored = pax.number("size", header.getSize());
-    CopyEntry.Builder entry = CopyEntry.newBuilder().setPath(bytes(path));
+    CopyEntry.Builder entry = CopyEntry.newBuilder().setPath(relative(path));
     Inode.Builder inode = entry.getInodeBuilder();
     setAttributes(inode, header, pax);
     dataEnd = Math.addExact(position, stored);
@@ -147,7 +163,7 @@ final class TarSource implements CopySource {
         }
       }
       case '1' -> {
-        entry.setHardLink(target);
+        entry.setHardLink(relative(link));
         dataEnd = position + pax.number("size", 0); // old tars record a size but store no data
       }
       case '2' ->
@@ -166,13 +182,26 @@ final class TarSource implements CopySource {
       case '6' -> inode.setType(FileType.FIFO);
       default ->
           entry.setProblem(
-              "entries of tar type '%c' are not supported"
+              "entries of tar type '%c' are not supported: extract it with tar"
                   .formatted((char) (header.getLinkFlag() & 0xFF)));
     }
     if (pax.has("SCHILY.realsize") && !entry.getSparse() && !entry.hasHardLink()) {
-      entry.setProblem("sparse files in the format of star are not supported");
+      entry.setProblem("sparse files in the format of star are not supported: extract it with tar");
     }
     return entry.build();
+  }
+
+  private ByteString relative(String path) {
+    if (!path.startsWith("/")) {
+      return bytes(path);
+    }
+    notes.add("removed the leading '/' from member names");
+    return bytes(path.replaceFirst("^/+", ""));
+  }
+
+  @Override
+  public List<String> notes() {
+    return List.copyOf(notes);
   }
 
   /** Cuts off a path just above the maximum length, so that it is still rejected. */
@@ -318,23 +347,38 @@ final class TarSource implements CopySource {
     }
   }
 
-  /** Reads to the end, which also verifies the checksum of compressed data. */
-  private void requireOnlyZeros() throws IOException {
+  /**
+   * Skips the zeros that end an archive, and returns whether another follows. Reading to the end
+   * also verifies the checksum of compressed data.
+   */
+  private boolean skipToNextArchive() throws IOException {
     long end = position - RECORD_BYTES;
-    for (int count = in.read(scratch); count >= 0; count = in.read(scratch)) {
-      for (int i = 0; i < count; i++) {
-        if (scratch[i] != 0) {
-          throw end == 0
-              ? notAnArchive()
-              : corrupt(end, "data follows the end marker; copy concatenated archives one by one");
-        }
-      }
+    position += ArchiveDecompressor.skipZeros(in);
+    byte[] next = ArchiveDecompressor.peek(in, RECORD_BYTES);
+    if (next.length == 0) {
+      return false;
     }
+    if (position - end < 2 * RECORD_BYTES) { // an end marker has two records
+      throw end == 0 ? notAnArchive() : corrupt(end, "a header is overwritten with zeros");
+    }
+    if (position % RECORD_BYTES != 0 || !isHeader(next)) {
+      throw end == 0
+          ? notAnArchive()
+          : new IOException(
+              ("other data follows the end marker at byte %d. All entries before it were read;"
+                      + " if any are missing, copy an intact archive, or concatenated ones separately")
+                  .formatted(end));
+    }
+    notes.add("entries follow an end marker: read them as a concatenated archive, like 'tar -i'");
+    global = new PaxRecords();
+    dataEnd = position;
+    return true;
   }
 
   private static IOException notAnArchive() {
     return new IOException(
-        "not a tar archive: SRC must be a directory or a tar archive; copy a single file with cp");
+        "not a tar archive: SRC must be a directory or a tar archive; copy a single file with cp,"
+            + " unpack another kind of archive first, or pipe its decompressor into 'curvefs copy - DST'");
   }
 
   private IOException truncated() {

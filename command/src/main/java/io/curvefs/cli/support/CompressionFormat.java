@@ -10,19 +10,19 @@ import java.util.Optional;
 public enum CompressionFormat {
   GZIP("1f8b", "gz|gzip|tgz"),
   BZIP2("425a68", "bz2|bzip2"),
-  ZSTD("28b52ffd", "zst|zstd"),
+  ZSTD("28b52ffd|502a4d18", "zst|zstd"), // pzstd begins with a skippable frame
   XZ("fd377a585a00", "xz"),
-  LZ4("04224d18", "lz4"),
+  LZ4("04224d18|02214c18", "lz4"),
   ZIP("504b0304", "zip");
 
   /** The number of bytes that {@link #ofContent} needs. */
   public static final int MAGIC_BYTES_MAX = 6;
 
-  private final String magicHex;
+  private final String magicPattern;
   private final String namePattern;
 
   CompressionFormat(String magicHex, String suffixes) {
-    this.magicHex = magicHex;
+    this.magicPattern = "(" + magicHex + ").*";
     this.namePattern = "(?s).*[.](" + suffixes + ")";
   }
 
@@ -35,7 +35,7 @@ public enum CompressionFormat {
   /** Returns the format of data that begins with the given bytes. */
   public static Optional<CompressionFormat> ofContent(byte[] start) {
     String hex = HexFormat.of().formatHex(start);
-    return Arrays.stream(values()).filter(format -> hex.startsWith(format.magicHex)).findFirst();
+    return Arrays.stream(values()).filter(format -> hex.matches(format.magicPattern)).findFirst();
   }
 
   /** Returns the program that compresses standard input to standard output. */

@@ -69,7 +69,20 @@ class TarSourceTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"v7", "ustar", "oldgnu", "gnu", "pax", "gnu -z", "pax -j"})
+  @ValueSource(
+      strings = {
+        "v7",
+        "ustar",
+        "oldgnu",
+        "gnu",
+        "pax",
+        "gnu -z",
+        "pax -j",
+        "gnu -J",
+        "gnu --zstd",
+        "gnu -Ipzstd",
+        "gnu -Ilz4"
+      })
   void every_format_gives_the_same_entries(String format) throws Exception {
     byte[] archive =
         output(
@@ -89,14 +102,15 @@ class TarSourceTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"gnu", "pax"})
-  void long_names_keep_their_bytes_and_their_leading_slash(String format) throws Exception {
+  void long_names_keep_their_bytes_and_only_link_targets_stay_absolute(String format)
+      throws Exception {
     byte[] archive =
         output(
             "n=%s$'\\xd6\\xd0'; touch $n; ln -s $n l; tar -cP --format=%s --transform=s,^,/, $n l"
                 .formatted(LONG, format));
 
-    String name = "/" + LONG + (char) 0xd6 + (char) 0xd0;
-    assertThat(read(archive)).containsExactly(name + " REGULAR 0", "/l SYMLINK 153" + name);
+    String name = LONG + (char) 0xd6 + (char) 0xd0;
+    assertThat(read(archive)).containsExactly(name + " REGULAR 0", "l SYMLINK 153/" + name);
   }
 
   @ParameterizedTest
@@ -172,7 +186,10 @@ class TarSourceTest {
 
     assertThatThrownBy(() -> read(changed)).hasMessageContaining("corrupt at byte 1024");
     assertThatThrownBy(() -> read(zeroed)).hasMessageContaining("corrupt at byte 1024");
-    assertThatThrownBy(() -> read(output("tar c a; tar c b"))).hasMessageContaining("concatenated");
+    assertThatThrownBy(() -> read(output("tar c a; tar cz b")))
+        .hasMessageContaining("concatenated");
+    assertThatThrownBy(() -> read(output("tar cz a; tar c b")))
+        .hasMessageContaining("concatenated");
   }
 
   @ParameterizedTest
@@ -205,8 +222,42 @@ class TarSourceTest {
 
   @Test
   void other_formats_are_named() {
-    assertThatThrownBy(() -> read(new byte[] {0x28, (byte) 0xb5, 0x2f, (byte) 0xfd, 0}))
-        .hasMessageContaining("zstd -dc");
+    assertThatThrownBy(() -> read(new byte[] {'P', 'K', 3, 4, 0}))
+        .hasMessageContaining("zip archive");
     assertThatThrownBy(() -> read(output("seq 1000 | gzip"))).hasMessageContaining("not a tar");
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "cat",
+        "gzip",
+        "gzip; head -c 99 /dev/zero",
+        "bzip2; head -c 99 /dev/zero",
+        "xz",
+        "zstd"
+      })
+  void concatenated_archives_are_all_read(String compress) throws Exception {
+    byte[] archive =
+        output(
+            "printf 1 > a; printf 2 > b; for f in -T/dev/null a b; do tar c $f | %s; done"
+                .formatted(compress));
+
+    assertThat(read(archive)).containsExactly("a REGULAR 1 0:1", "b REGULAR 1 0:2");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"xz", "zstd", "lz4"})
+  void a_decompressor_that_fails_after_the_last_entry_fails_the_copy(String program)
+      throws Exception {
+    byte[] archive = output("echo a > a; tar c a | %s | head -c -2".formatted(program));
+
+    assertThatThrownBy(() -> read(archive)).hasMessageContaining("truncated or corrupt");
+  }
+
+  @Test
+  void an_absolute_hard_link_refers_to_its_member() throws Exception {
+    assertThat(read(output("touch a; ln a b; tar cP --transform=s,^,//d/, a b")))
+        .containsExactly("d/a REGULAR 0", "d/b = d/a");
   }
 }

@@ -109,8 +109,9 @@ class CopyTest {
       assertThat(Long.parseLong(Shell.bash(copy, "stat -c %b sparse").strip())).isLessThan(1000);
       assertThat(first.get("files").asInt()).isEqualTo(6);
       assertThat(first.get("complete").asBoolean()).isTrue();
-      assertThat(second.get("files").asInt()).isZero();
-      assertThat(second.get("entries_unchanged").asInt()).isEqualTo(11);
+      int sparse = name.equals("src") ? 0 : 2; // those of an archive are replaced, not compared
+      assertThat(second.get("files").asInt()).isEqualTo(sparse);
+      assertThat(second.get("entries_unchanged").asInt()).isEqualTo(11 - sparse);
       assertThat(copy("--check", source, copy).ok().out()).contains("no differences");
     }
   }
@@ -199,17 +200,21 @@ class CopyTest {
     Shell.Result result = copy(local.resolve("a.tar"), mount.path("jail/dst"));
 
     assertThat(result.exit()).isOne();
-    assertThat(result.out()).contains("copied 2 files", "9 skipped");
+    assertThat(result.out()).contains("copied 3 files", "8 skipped");
     assertThat(result.err())
         .contains(
             "dots: a path with '..'",
-            "absolute: an absolute path",
+            "removed the leading '/'",
             "new/f: 'new' in the destination is a symbolic link",
             "old/f: 'old' in the destination is a symbolic link",
             "dir: the destination has a directory",
             "h: the target of the hard link is not a copied file");
     assertThat(describe(mount.path("jail/out"))).isEqualTo(outside);
-    assertThat(Shell.bash(mount.path("jail/dst"), "cat good final; ls | xargs"))
+    assertThat(mount.path("jail/dst" + mount.path("jail/out/absolute"))).hasContent("x");
+    assertThat(
+            Shell.bash(
+                mount.path("jail/dst"),
+                "cat good final; ls -I %s | xargs".formatted(mount.root().getName(0))))
         .isEqualTo("x\nx\ndir final good new old shared\n");
   }
 
@@ -367,5 +372,63 @@ class CopyTest {
     assertThat(copy(mount.path("no"), copy).oneLineError()).contains("is inside");
     assertThat(copy("--check", source, copy).oneLineError()).contains("copy without it first");
     assertThat(Shell.bash(mount.path("no"), "ls -A")).isEqualTo("file\n");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_corrected_archive_with_fixed_times_replaces_exactly_the_changed_files(Storage storage) {
+    Shell.bash(
+        local,
+        """
+        mkdir src; cd src; echo 3 > label; ln label link; echo 1 > same; ln same split
+        seq 1300000 > large; cp large large-same; seq 300000 > medium
+        pack() { touch -d 2020-01-01 . *; tar cf ../$1 --sort=name .; }
+        pack 1.tar; echo 7 > label; rm split; cp same split
+        for f in large medium; do printf x | dd of=$f bs=1 seek=1500000 conv=notrunc status=none; done
+        pack 2.tar
+        """);
+    Path copy = MOUNTS.get(storage).path("corrected");
+    copy(local.resolve("1.tar"), copy).ok();
+    assertThat(copy.resolve("label")).hasContent("3");
+
+    assertThat(copy(local.resolve("2.tar"), copy).ok().out())
+        .contains("copied 4 files", "2 unchanged");
+
+    assertThat(describe(copy)).isEqualTo(describe(local.resolve("src")));
+    assertThat(copy("--trust-times", local.resolve("1.tar"), copy).ok().out())
+        .contains("copied 0 files");
+  }
+
+  @Test
+  void files_of_a_directory_are_compared_if_their_times_are_placeholders() {
+    for (String label : new String[] {"3", "7"}) {
+      Shell.bash(local, "echo %s > label; touch -d @0 label".formatted(label));
+      copy(local, mount.path("placeholder")).ok();
+      assertThat(mount.path("placeholder/label")).hasContent(label);
+    }
+  }
+
+  @Test
+  void an_archive_gets_the_group_of_a_setgid_directory_as_with_tar() {
+    Shell.bash(
+        local,
+        """
+        umask 007; mkdir -p src/{own,foreign,existing}/d; cd src; for d in */d; do echo > $d/f; done
+        truncate -s 2M own/sparse; ln -s d own/link; chown -R 501:20 foreign; tar cSf ../a.tar .
+        """);
+    Shell.bash(
+        mount.root(),
+        """
+        umask 007; install -d -m 2770 -g 61000 team; cd team; mkdir -p tar ours/existing
+        member() { setpriv --groups 61000 --bounding-set=-all --inh-caps=-all "$@"; }
+        member tar xf %1$s -C tar --no-same-owner --no-same-permissions
+        member %2$s copy %1$s ours; member %2$s copy %1$s new
+        """
+            .formatted(local.resolve("a.tar"), Checkout.CURVEFS));
+
+    assertThat(describe(mount.path("team/tar")))
+        .contains("./foreign/d d 2770 0 61000")
+        .isEqualTo(describe(mount.path("team/ours")))
+        .isEqualTo(describe(mount.path("team/new")));
   }
 }

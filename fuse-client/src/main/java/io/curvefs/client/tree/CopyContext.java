@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
@@ -82,9 +83,12 @@ final class CopyContext {
     }
   }
 
-  /** Records an inode that this copy has created, or has found to be identical. */
-  void markCopied(InodeId inode) {
-    copied.add(inode.value());
+  /**
+   * Records an inode that this copy has created or found identical. Returns false if it was known.
+   */
+  @CanIgnoreReturnValue
+  boolean markCopied(InodeId inode) {
+    return copied.add(inode.value());
   }
 
   boolean isCopied(InodeId inode) {
@@ -145,7 +149,8 @@ final class CopyContext {
     }
     if (replaced.isDirectory()) {
       throw new ErrorCodeException(
-          ErrorCode.EISDIR, "the destination has a directory of this name");
+          ErrorCode.EISDIR,
+          "the destination has a directory of this name: remove it and copy again");
     }
     Attributes directory = parent.attributes();
     if (directory.isSticky() && !caller.owns(directory.uid()) && !caller.owns(replaced.uid())) {
@@ -162,13 +167,15 @@ final class CopyContext {
     }
   }
 
-  /** Returns the attributes of a new inode, reduced to what the caller may set. */
-  Inode restricted(Inode source, CopyDirectory parent) throws ErrorCodeException {
-    Inode.Builder inode = CopyRules.copiedFields(source).setMode(source.getMode() & 07777);
-    if (caller.restrict(inode, caller.groupIn(parent.attributes()))) {
-      job.count(CopyJob.OWNERS_LOST, 1);
-    }
-    return inode.build();
+  /**
+   * Leaves an identical inode in place of an entry.
+   *
+   * @param wanted already reduced to what the caller may set
+   */
+  void keep(Attributes existing, Inode wanted) throws IOException {
+    setPermissions(existing, wanted);
+    markCopied(existing.id());
+    job.count(CopyJob.UNCHANGED, 1);
   }
 
   /** Whether the caller may change the mode, owner and times of an inode. */

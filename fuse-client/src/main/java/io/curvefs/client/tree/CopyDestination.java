@@ -31,14 +31,17 @@ final class CopyDestination {
   private final CopyContext copy;
   private final CopyTree request;
   private final CopyBatcher batches;
+  private final CopyOwnership ownership;
 
   /** By the names that lead to them, least recently used first. */
   private final Map<List<ByteString>, CopyDirectory> open = new LinkedHashMap<>(16, 0.75f, true);
 
-  CopyDestination(CopyContext copy, CopyTree request, CopyBatcher batches) {
+  CopyDestination(
+      CopyContext copy, CopyTree request, CopyBatcher batches, CopyOwnership ownership) {
     this.copy = copy;
     this.request = request;
     this.batches = batches;
+    this.ownership = ownership;
   }
 
   /**
@@ -88,7 +91,7 @@ final class CopyDestination {
     if (!existing.isDirectory()) {
       throw new ErrorCodeException(
           ErrorCode.ENOTDIR,
-          "'%s' in the destination is %s"
+          "'%s' in the destination is %s: make it a directory and run the command again"
               .formatted(
                   FileNameCodec.of(path),
                   existing.type() == FileType.SYMLINK
@@ -118,7 +121,7 @@ final class CopyDestination {
     TreeCaller caller = copy.job.caller();
     Inode inode =
         source != null
-            ? copy.restricted(source, parent)
+            ? ownership.ofNew(source, parent.attributes())
             : Inode.newBuilder()
                 .setType(FileType.DIRECTORY)
                 .setMode(request.getDirectoryMode() & 0777)
@@ -146,16 +149,15 @@ final class CopyDestination {
       return;
     }
     Attributes existing = directory.attributes();
+    Inode wanted = ownership.ofExistingDirectory(source, existing);
     if (names.isEmpty() && !request.getNewDestination()) {
-      if (existing.mode() == source.getMode()) { // an earlier run may have made it read-only
+      if (existing.mode() == wanted.getMode()) { // an earlier run may have made it read-only
         copy.markCopied(directory.id);
       }
       return;
     }
     copy.markCopied(directory.id);
-    Inode.Builder wanted = source.toBuilder();
-    copy.job.caller().restrict(wanted, existing.gid());
-    copy.setPermissions(existing, wanted.build());
+    copy.setPermissions(existing, wanted);
     directory.refresh();
   }
 

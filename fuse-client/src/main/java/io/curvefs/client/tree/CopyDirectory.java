@@ -13,8 +13,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory that a copy or an import is filling. The mutable fields and {@link #wasEmpty} belong
- * to the job's own thread; the rest is thread-safe.
+ * A directory that a copy or an import is filling. {@link #times} and {@link #wasEmpty} belong to
+ * the job's own thread; the rest is thread-safe.
  */
 final class CopyDirectory {
   /** How long a change of the directory's permissions may go unnoticed. */
@@ -33,7 +33,7 @@ final class CopyDirectory {
   /** The times to set once it is filled, if any. */
   @Nullable Inode times;
 
-  boolean isModified;
+  volatile boolean isModified;
 
   private @Nullable Boolean wasEmpty;
   private final ByteString path;

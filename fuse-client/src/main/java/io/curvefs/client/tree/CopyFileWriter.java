@@ -14,21 +14,28 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Copies a file through the mount's ordinary write path: large and sparse files, and all files on
- * volumes. The file is written under a temporary name and renamed when it is durable. That name
- * follows from the final one, so the next run removes what a killed mount left. Used by the job's
- * own thread; workers wait for the commits.
+ * Copies a file through the mount's ordinary write path: large and sparse files, files that differ
+ * only in content, and all files on volumes. The file is written under a temporary name and renamed
+ * when it is durable. That name follows from the final one, so the next run removes what a killed
+ * mount left. Used by the job's own thread; workers wait for the commits.
  */
 final class CopyFileWriter {
   private static final Logger log = LoggerFactory.getLogger(CopyFileWriter.class);
 
   private static final String TEMPORARY_PREFIX = ".curvefs-copy.";
   private static final int OWNER_ONLY = 0600;
+
+  /** Workers compare files up to this length, so that their reads from the store overlap. */
+  private static final int COMPARED_WHOLE_BYTES_MAX = 8 << 20;
+
+  /** Limits the data of the entries that workers are comparing. */
+  private final Semaphore comparedBytes = new Semaphore(32 << 20);
 
   private final CopyContext copy;
   private final Vfs vfs;
@@ -51,16 +58,89 @@ final class CopyFileWriter {
     if (inode.getLength() <= buffer.length && !data.isSparse()) {
       byte[] whole = new byte[(int) inode.getLength()];
       data.readNBytes(whole, 0, whole.length);
-      complete(
-          file,
-          () -> {
-            file.create();
-            file.write(0, ByteBuffer.wrap(whole));
-          });
+      complete(file, () -> file.publishWhole(whole), () -> {});
+    } else {
+      writeRest(file, () -> {}, data);
+    }
+  }
+
+  /**
+   * Reads the current entry's data, which has no holes, and replaces the existing file unless it
+   * has the same. Closes the comparison.
+   *
+   * @param beforeReplacing throws if the caller may not replace the file; may run on a worker
+   */
+  void writeIfDifferent(
+      CopyDirectory parent,
+      ByteString name,
+      Inode inode,
+      CopyComparison existing,
+      TaskGroup.Task beforeReplacing,
+      CopyStreamReader data)
+      throws IOException {
+    TemporaryFile file = new TemporaryFile(parent, name, inode, true);
+    if (inode.getLength() > COMPARED_WHOLE_BYTES_MAX) {
+      try (existing) {
+        compareLarge(file, existing, beforeReplacing, data);
+      }
       return;
     }
+    byte[] whole = new byte[(int) inode.getLength()];
+    data.readNBytes(whole, 0, whole.length);
+    comparedBytes.acquireUninterruptibly(whole.length);
+    complete(
+        file,
+        () -> {
+          try (existing) {
+            if (existing.matches(0, ByteBuffer.wrap(whole)) && existing.keep()) {
+              return;
+            }
+          }
+          beforeReplacing.run();
+          file.publishWhole(whole);
+        },
+        () -> comparedBytes.release(whole.length));
+  }
+
+  /**
+   * The input cannot be read twice, so the data before a difference comes from the existing file.
+   */
+  private void compareLarge(
+      TemporaryFile file,
+      CopyComparison existing,
+      TaskGroup.Task beforeReplacing,
+      CopyStreamReader data)
+      throws IOException {
+    int count;
+    do {
+      count = data.read(buffer);
+    } while (count >= 0
+        && existing.matches(data.position() - count, ByteBuffer.wrap(buffer, 0, count)));
+    if (count < 0 && existing.keep()) {
+      return;
+    }
+    beforeReplacing.run();
+    ByteBuffer different = ByteBuffer.wrap(buffer, 0, Math.max(count, 0));
+    long equalBytes = data.position() - different.remaining();
+    writeRest(
+        file,
+        () -> {
+          for (long at = 0; at < equalBytes; at += buffer.length) {
+            copy.job.checkCancelled();
+            file.write(at, existing.read(at, (int) Math.min(buffer.length, equalBytes - at)));
+          }
+          if (different.hasRemaining()) {
+            file.write(equalBytes, different);
+          }
+        },
+        data);
+  }
+
+  private void writeRest(TemporaryFile file, TaskGroup.Task writeStart, CopyStreamReader data)
+      throws IOException {
     try {
       file.create();
+      writeStart.run();
       for (int count = data.read(buffer); count >= 0; count = data.read(buffer)) {
         file.write(data.position() - count, ByteBuffer.wrap(buffer, 0, count));
       }
@@ -68,17 +148,17 @@ final class CopyFileWriter {
       file.close();
       throw e;
     }
-    complete(file, () -> {});
+    complete(file, file::publish, () -> {});
   }
 
-  private void complete(TemporaryFile file, TaskGroup.Task first) throws IOException {
+  private void complete(TemporaryFile file, TaskGroup.Task task, Runnable cleanup)
+      throws IOException {
     CompletableFuture<Void> ended = new CompletableFuture<>();
     file.parent.inFlight.put(file.name, ended);
     copy.start(
         () -> {
           try {
-            first.run();
-            file.publish();
+            task.run();
           } catch (ErrorCodeException e) {
             copy.skipOrFail(file.parent.pathOf(file.name), e);
           }
@@ -89,6 +169,7 @@ final class CopyFileWriter {
           } finally {
             file.parent.inFlight.remove(file.name);
             ended.complete(null);
+            cleanup.run();
           }
         });
   }
@@ -135,6 +216,14 @@ final class CopyFileWriter {
     void write(long offset, ByteBuffer data) throws IOException {
       end = offset + data.remaining();
       vfs.writeFully(handle, offset, data);
+    }
+
+    void publishWhole(byte[] data) throws IOException {
+      create();
+      for (int at = 0; at < data.length; at += buffer.length) {
+        write(at, ByteBuffer.wrap(data, at, Math.min(buffer.length, data.length - at)));
+      }
+      publish();
     }
 
     void publish() throws IOException {

@@ -32,11 +32,17 @@ public final class CopyJob {
   /** The file data read so far, including that of files which are not complete yet. */
   public static final String BYTES_READ = "bytes_read";
 
+  /**
+   * The files whose bytes were compared. A mount that cannot compare does not report this count.
+   */
+  public static final String COMPARED = "compared";
+
   private final TreeJobContext job;
   private final CopyTree request;
   private final @Nullable SliceUploader uploader;
   private final CopyStreamReader input;
   private final CopyContext copy;
+  private final CopyOwnership ownership;
   private final CopyBatcher batches;
   private final CopyFileWriter writer;
   private final CopyDestination destination;
@@ -49,10 +55,12 @@ public final class CopyJob {
     copy = new CopyContext(job, mount);
     batches = new CopyBatcher(copy, uploader);
     writer = new CopyFileWriter(copy);
-    destination = new CopyDestination(copy, request, batches);
+    ownership = new CopyOwnership(job, request.getArchive());
+    destination = new CopyDestination(copy, request, batches, ownership);
   }
 
   void run() throws IOException {
+    job.count(COMPARED, 0);
     try {
       for (CopyEntry entry = input.next(); entry != null; entry = input.next()) {
         job.checkCancelled();
@@ -113,43 +121,61 @@ public final class CopyJob {
     // In an empty directory, only a repeated entry finds its name taken, and its batch handles
     // that.
     Attributes existing = isBatched && parent.wasEmpty() ? null : copy.find(parent, name);
-    if (existing != null && keep(parent, entry, existing)) {
+    if (isLarge && hasData) {
+      batches.submitAll(); // they would otherwise wait until this file is read
+    }
+    if (existing != null && keepOrCompare(parent, name, entry, existing)) {
       return;
     }
     if (entry.getUnchanged()) {
       throw new ErrorCodeException(ErrorCode.EBUSY, "the destination changed during the copy");
     }
     copy.requireWritable(parent, existing);
-    Inode inode = copy.restricted(entry.getInode(), parent);
+    Inode inode = ownership.ofNew(entry.getInode(), parent.attributes());
     parent.isModified = true;
     if (isBatched) {
       batches.add(parent, name, inode, input);
     } else {
-      if (isLarge) {
-        batches.submitAll(); // they would otherwise wait until this file is read
-      }
       writer.write(parent, name, inode, existing != null, input);
     }
   }
 
-  /** Keeps an existing inode if it is identical, and returns whether it was. */
-  private boolean keep(CopyDirectory parent, CopyEntry entry, Attributes existing)
+  /** Handles an entry that may be identical to the existing inode. Returns false for any other. */
+  private boolean keepOrCompare(
+      CopyDirectory parent, ByteString name, CopyEntry entry, Attributes existing)
       throws IOException {
     // An archive may have two versions of a file with the same size and time.
     if (request.getOverwrite() || (copy.isCopied(existing.id()) && !entry.getUnchanged())) {
       return false;
     }
     Inode present = CopyContext.inode(existing);
-    Inode.Builder wanted = entry.getInode().toBuilder();
-    if (!CopyRules.hasSamePermissions(entry.getInode(), present)) {
-      job.caller().restrict(wanted, job.caller().groupIn(parent.attributes()));
-    }
-    if (!CopyRules.isUnchanged(wanted.build(), present)) {
+    Inode source = entry.getInode();
+    Inode permitted = ownership.of(source, parent.attributes());
+    Inode wanted = CopyRules.hasSamePermissions(source, present) ? source : permitted;
+    if (!CopyRules.isUnchanged(wanted, present)) {
       return false;
     }
-    copy.setPermissions(existing, wanted.build());
-    copy.markCopied(existing.id());
-    job.count(UNCHANGED, 1);
+    if (!request.getCompare() || !CopyStreamWriter.hasData(entry)) {
+      copy.keep(existing, wanted);
+      return true;
+    }
+    if (entry.getSparse() || !job.caller().may(existing, TreeCaller.READ)) {
+      return false;
+    }
+    job.count(COMPARED, 1);
+    TaskGroup.Task beforeReplacing =
+        () -> {
+          copy.requireWritable(parent, existing);
+          ownership.countIfLost(source, parent.attributes());
+          parent.isModified = true;
+        };
+    writer.writeIfDifferent(
+        parent,
+        name,
+        permitted,
+        new CopyComparison(copy, existing, wanted),
+        beforeReplacing,
+        input);
     return true;
   }
 
@@ -177,7 +203,7 @@ public final class CopyJob {
 
   /** Returns the target of a hard link, which must be an earlier entry of this copy. */
   private Attributes findCopied(ByteString path) throws IOException {
-    String cause = "";
+    String cause = ": create the link with ln";
     try {
       List<ByteString> names = CopyRules.names(path);
       if (!names.isEmpty()) {

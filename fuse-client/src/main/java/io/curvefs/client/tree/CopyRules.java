@@ -35,7 +35,8 @@ public final class CopyRules {
         FileNameCodec.names(path).stream().filter(name -> !name.equals(DOT)).toList();
     if (names.contains(DOT_DOT)) {
       throw new ErrorCodeException(
-          ErrorCode.EINVAL, "a path with '..' could leave the destination");
+          ErrorCode.EINVAL,
+          "a path with '..' could leave the destination: repack the archive with 'tar -C'");
     }
     requireValidPath(path);
     for (ByteString name : names) {

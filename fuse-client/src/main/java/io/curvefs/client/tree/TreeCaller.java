@@ -104,6 +104,10 @@ public record TreeCaller(
     return !name.startsWith(TRUSTED) || has(CAP_SYS_ADMIN);
   }
 
+  public boolean mayChangeOwners() {
+    return has(CAP_CHOWN);
+  }
+
   public boolean mayMakeDevices() {
     return has(CAP_MKNOD);
   }

@@ -354,6 +354,11 @@ public final class Vfs {
     return createOpen(caller, parent, name, mode, HandleOwner.WRITER);
   }
 
+  /** Opens a file that a job in this process reads: no successor inherits the handle. */
+  public long openInternal(InodeId inode) throws ErrorCodeException {
+    return files.add(namespace.open(inode), HandleOwner.INTERNAL);
+  }
+
   /** Like {@link #createOpen}, for a job in this process: no successor inherits the handle. */
   public OpenResult createOpenInternal(
       CallerIdentity caller, InodeId parent, ByteString name, int mode) throws ErrorCodeException {
