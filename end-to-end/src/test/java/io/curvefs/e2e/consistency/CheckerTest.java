@@ -244,6 +244,9 @@ class CheckerTest {
         .containsExactly(UNEXPECTED_ERROR);
     assertThat(check(append, restart, failed.replace("opened=1", "opened=25")))
         .containsExactly(UNEXPECTED_ERROR);
+    String read = "15 a read-log log end=25 acquired=16 error=EIO";
+    assertThat(check(append, read, restart, failed)).isEmpty();
+    assertThat(check(append, read, restart)).containsExactly(UNEXPECTED_ERROR);
     String publish = "15 a publish rename/a end=25 error=EIO call=";
     assertThat(check(restart, publish + "os.close(descriptor)")).isEmpty();
     assertThat(check(restart, publish + "os.rename(a,b)")).containsExactly(UNEXPECTED_ERROR);

@@ -9,7 +9,7 @@ import java.util.stream.Stream;
 
 /**
  * A crash of a mount's worker fails only the writers that had unflushed data, and then fails all
- * their writes, fsyncs and closes.
+ * their writes, fsyncs and closes. Readers that had the same file open may fail too.
  */
 final class RestartCheck {
   private RestartCheck() {}
@@ -36,6 +36,16 @@ final class RestartCheck {
   }
 
   private static boolean hadUnflushedData(History history, Operation failed, Operation restart) {
+    if (failed.type().startsWith("read")) {
+      return failed.has("acquired")
+          && failed.overlaps(restart)
+          && history
+              .all()
+              .filter(
+                  other -> other.key().equals(failed.key()) && other.host().equals(failed.host()))
+              .filter(other -> !other.type().startsWith("read") && !other.succeeded())
+              .anyMatch(writer -> lostUnflushedData(history, List.of(restart), writer));
+    }
     if (failed.has("opened")) {
       long synced =
           history

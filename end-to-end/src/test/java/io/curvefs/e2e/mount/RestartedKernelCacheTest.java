@@ -1,5 +1,6 @@
 package io.curvefs.e2e.mount;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
@@ -9,8 +10,10 @@ import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -21,12 +24,22 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The kernel's caches and open files when a worker is replaced. */
 @Timeout(300)
 class RestartedKernelCacheTest {
   private static final Duration SOON = Duration.ofSeconds(60);
+
+  /** Both read through a pipe, so a failed page fault gives EFAULT instead of SIGBUS. */
+  private static final String READERS =
+      """
+      import mmap, os
+      out, into = os.pipe()
+      def mapped(mapping): return os.read(out, os.write(into, mapping))
+      def spliced(file): return os.read(out, os.sendfile(into, file, 0, 12))
+      """;
 
   private static Mount writer;
 
@@ -85,7 +98,7 @@ class RestartedKernelCacheTest {
 
       // On a slow host, the background flush may have saved the append.
       assertThat(appender.answer() + " " + reader.answer())
-          .matches("EIO b'flushed'|(EIO|5) b'flushed lost'");
+          .matches("EIO EIO|(EIO|5) b'flushed lost'");
     }
     mount.unmount();
   }
@@ -98,6 +111,65 @@ class RestartedKernelCacheTest {
         "all threads to stop",
         SOON,
         () -> Shell.tryBash(threads, "grep -h ^State: */status").out().matches("(State:\tT.*\n)+"));
+  }
+
+  @Test
+  void no_reader_gets_zeros_while_a_writer_keeps_failing() throws IOException {
+    Mount mount = SharedCluster.get().mount(writer.fileSystem());
+    Path log = mount.path("failing");
+    try (Python appender = new Python(READERS);
+        Python reader = new Python(READERS)) {
+      do { // on a slow host, the background flush may save the append
+        Files.writeString(log, "flushed");
+        appender.run("log = os.open('%s', os.O_WRONLY | os.O_APPEND)".formatted(log));
+        reader.run("old = os.open('%s', os.O_RDONLY)".formatted(log));
+        reader.run("direct = os.open('%s', os.O_RDONLY | os.O_DIRECT)".formatted(log));
+        assertThat(appender.ask("os.write(log, b' lost')")).isEqualTo("5");
+        reader.run("maps = [mmap.mmap(f, 12, prot=mmap.PROT_READ) for f in (old, direct)]");
+        crash(mount);
+      } while (!appender.ask("os.fsync(log)").equals("EIO"));
+
+      for (String call :
+          List.of("mapped(maps[1])", "mapped(maps[0])", "os.pread(old, 12, 0)", "spliced(old)")) {
+        assertThat(appender.ask("os.write(log, b' late')")).isEqualTo("EIO");
+        assertThat(reader.ask(call)).as(call).isIn("EIO", "EFAULT");
+      }
+      reader.run("new = os.open('%s', os.O_RDWR | os.O_APPEND)".formatted(log));
+      assertThat(reader.ask("os.pread(new, 12, 0)")).isEqualTo("b'flushed'");
+      assertThat(reader.ask("spliced(new)")).isIn("b'flushed'", "EIO"); // depends on the kernel
+
+      String append = "os.fstat(new).st_size, os.write(new, b'!'), os.pread(old, 12, 0)";
+      assertThat(reader.ask(append)).isEqualTo("(7, 1, b'flushed!')");
+      assertThat(reader.ask(append)).isEqualTo("(8, 1, b'flushed!!')");
+    }
+    mount.unmount();
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_reader_gets_no_zeros_for_data_that_another_host_has_truncated(Storage storage)
+      throws IOException {
+    Mount here = SharedCluster.get().mount(SharedCluster.newFileSystem(storage));
+    Mount there = SharedCluster.get().mount(here.fileSystem());
+    long offset = 8L << 30; // beyond the extents that an open fetches
+    for (int round = 0; round < 5; round++) {
+      try (RandomAccessFile file = new RandomAccessFile(there.path("f" + round).toFile(), "rw");
+          Python reader = new Python(READERS)) {
+        file.seek(offset);
+        file.write("x".repeat(3 << 20).getBytes(UTF_8));
+        file.getFD().sync();
+        reader.run("f = os.open('%s', os.O_RDONLY)".formatted(here.path("f" + round)));
+        file.setLength(offset + 100);
+
+        // Starts several reads at once.
+        reader.run(
+            "for i in range(8): os.posix_fadvise(f, %d + (i << 17), 1 << 17, os.POSIX_FADV_WILLNEED)"
+                .formatted(offset));
+        assertThat(reader.ask("len(os.pread(f, 1 << 20, %d))".formatted(offset))).isEqualTo("100");
+      }
+    }
+    here.unmount();
+    there.unmount();
   }
 
   private static void beginAndAwaitBlocked(Python program, String call) {

@@ -24,11 +24,15 @@ public enum RecordKind {
 
   /**
    * An open file: inode, handle, the inode's generation, and 1 or 0 each for whether it is open for
-   * writing, has written, and has lost data.
+   * writing, has written, and has lost data. Then the length that the kernel may have because of
+   * lost data, or 0.
    */
   FILE_HANDLE(10),
 
-  /** An open file has data that was acknowledged and is not durable: inode. */
+  /**
+   * An open file has data that was acknowledged and is not durable: inode, the highest end offset
+   * of a write.
+   */
   DIRTY_FILE(11),
 
   /** A file that is kept open for the retry of an open: inode. */

@@ -6,6 +6,7 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -13,9 +14,11 @@ import org.jspecify.annotations.Nullable;
  * would lose. Thread-safe.
  */
 final class DirtyFileRecord implements DurabilityListener {
+  static final int WRITTEN_END = 1;
+
   private final MountState state;
   private final InodeId inode;
-  private final Runnable failHandles;
+  private final LongConsumer failHandles;
 
   @GuardedBy("this")
   private @Nullable StateRecord record;
@@ -23,21 +26,38 @@ final class DirtyFileRecord implements DurabilityListener {
   @GuardedBy("this")
   private boolean closed;
 
+  /** The highest end offset of a write since the last truncate. */
+  @GuardedBy("this")
+  private long writtenEnd;
+
   /**
    * Creates the listener for a clean file.
    *
-   * @param failHandles records that the file's open handles have lost data
+   * @param failHandles records that the file's open handles have lost data up to an offset
    */
-  DirtyFileRecord(MountState state, InodeId inode, Runnable failHandles) {
+  DirtyFileRecord(MountState state, InodeId inode, LongConsumer failHandles) {
     this.state = state;
     this.inode = inode;
     this.failHandles = failHandles;
   }
 
+  synchronized void beforeWrite(long end) {
+    if (end > writtenEnd) {
+      writtenEnd = end;
+      if (record != null) {
+        record.set(WRITTEN_END, end);
+      }
+    }
+  }
+
+  synchronized void onTruncated() {
+    writtenEnd = 0;
+  }
+
   @Override
   public synchronized void onWritten() {
     if (record == null && !closed) {
-      record = state.add(RecordKind.DIRTY_FILE, inode.value());
+      record = state.add(RecordKind.DIRTY_FILE, inode.value(), writtenEnd);
     }
   }
 
@@ -52,7 +72,7 @@ final class DirtyFileRecord implements DurabilityListener {
   @Override
   public synchronized void onDropped() {
     if (!closed) {
-      failHandles.run(); // first, so that the loss is recorded at every moment
+      failHandles.accept(writtenEnd); // first, so that the loss is recorded at every moment
       onDurable();
     }
   }

@@ -4,9 +4,9 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
-import java.util.HashSet;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,6 +20,7 @@ record FileHandleRecord(StateRecord record) {
   private static final int WRITABLE = 3;
   private static final int HAS_WRITTEN = 4;
   private static final int HAS_LOST_DATA = 5;
+  private static final int STALE_LENGTH = 6;
 
   static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -33,14 +34,19 @@ record FileHandleRecord(StateRecord record) {
    */
   static List<FileHandleRecord> inherit(MountState state) {
     List<StateRecord> dirty = state.inherited(RecordKind.DIRTY_FILE);
-    Set<InodeId> lost = new HashSet<>();
-    dirty.forEach(file -> lost.add(new InodeId(file.get(0))));
+    Map<InodeId, Long> lostEnds = new HashMap<>();
+    dirty.forEach(
+        file -> lostEnds.put(new InodeId(file.get(0)), file.get(DirtyFileRecord.WRITTEN_END)));
     List<FileHandleRecord> handles =
         state.inherited(RecordKind.FILE_HANDLE).stream().map(FileHandleRecord::new).toList();
-    handles.stream()
-        .filter(handle -> lost.contains(handle.inode()))
-        .forEach(FileHandleRecord::markLostData);
-    for (InodeId inode : lost) {
+    for (FileHandleRecord handle : handles) {
+      Long end = lostEnds.get(handle.inode());
+      if (end != null) {
+        handle.setStaleLength(Math.max(handle.staleLength(), end));
+        handle.markLostData();
+      }
+    }
+    for (InodeId inode : lostEnds.keySet()) {
       log.error(
           "inode {}: data that was written but not flushed is lost with the previous worker; write,"
               + " fsync and close fail on the descriptors that were open",
@@ -80,6 +86,15 @@ record FileHandleRecord(StateRecord record) {
 
   void markLostData() {
     record.set(HAS_LOST_DATA, 1);
+  }
+
+  /** See {@link StaleLengthGuard}. */
+  long staleLength() {
+    return record.get(STALE_LENGTH);
+  }
+
+  void setStaleLength(long length) {
+    record.set(STALE_LENGTH, length);
   }
 
   void remove() {

@@ -7,6 +7,7 @@ import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
 import io.curvefs.id.InodeId;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,6 +27,7 @@ public final class KernelCacheTracker implements FileDataListener {
 
   private volatile @Nullable StalePageListener stalePageListener;
   private volatile boolean mayHaveUntrackedPages;
+  private volatile Consumer<InodeId> attributeInvalidator = inode -> {};
 
   /**
    * Creates a tracker, before the data path, which reports to it.
@@ -48,6 +50,10 @@ public final class KernelCacheTracker implements FileDataListener {
    */
   void setStalePageListener(StalePageListener listener) {
     stalePageListener = listener;
+  }
+
+  void setAttributeInvalidator(Consumer<InodeId> invalidator) {
+    attributeInvalidator = invalidator;
   }
 
   /**
@@ -169,6 +175,7 @@ public final class KernelCacheTracker implements FileDataListener {
   @Override
   public void localWritesLost(InodeId inode) {
     versions.remove(inode);
+    attributeInvalidator.accept(inode);
   }
 
   /** Whether this length is the last one that was returned to the kernel. */

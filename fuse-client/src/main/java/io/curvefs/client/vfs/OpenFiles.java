@@ -62,11 +62,11 @@ final class OpenFiles {
     /** Held shared by writes, and exclusively while holes are filled with zeros. */
     final ReadWriteLock writing = new ReentrantReadWriteLock();
 
-    /** Null until the file is opened for writing. Guarded by the {@link OpenFiles}. */
-    @Nullable DirtyFileRecord dirty;
+    /** Null until the file is opened for writing. Set under the lock of the {@link OpenFiles}. */
+    volatile @Nullable DirtyFileRecord dirty;
 
-    /** Null unless the file has lost dirty data. */
-    volatile @Nullable StaleLengthGuard staleLength;
+    final StaleLengthGuard staleLength = new StaleLengthGuard();
+    final ReadWriteRaceDetector races = new ReadWriteRaceDetector();
 
     SharedFileState(FileIo data) {
       this.data = data;
@@ -97,7 +97,6 @@ final class OpenFiles {
 
     private final SharedFileState file;
     private final int generation;
-    private final long openedAt = System.nanoTime();
 
     /** Null for an internal handle. */
     private final @Nullable FileHandleRecord saved;
@@ -173,17 +172,18 @@ final class OpenFiles {
       }
     }
 
-    void onWriteFailed() {
-      StaleLengthGuard guard = file.staleLength;
-      if (guard != null) {
-        guard.onWriteFailed(System.nanoTime());
-      }
+    StaleLengthGuard staleLength() {
+      return file.staleLength;
     }
 
-    /** See {@link StaleLengthGuard#mustRetry}. */
-    boolean mustRetryShortRead(long startedAt) {
-      StaleLengthGuard guard = file.staleLength;
-      return guard != null && guard.mustRetry(openedAt, startedAt, System.nanoTime());
+    ReadWriteRaceDetector races() {
+      return file.races;
+    }
+
+    void onAppended(long kernelLength, long length) {
+      if (saved != null) {
+        file.staleLength.onAppended(saved, kernelLength, length);
+      }
     }
 
     /** Blocks until all written data is durable. */
@@ -198,6 +198,10 @@ final class OpenFiles {
         }
         writesSince.compareAndSet(-1, data.writeSequence());
         file.writers.add(this);
+      }
+      DirtyFileRecord dirty = file.dirty;
+      if (dirty != null) {
+        dirty.beforeWrite(offset + src.remaining());
       }
       file.writing.readLock().lock();
       try {
@@ -260,6 +264,7 @@ final class OpenFiles {
   private void inherit(FileHandleRecord saved) {
     SharedFileState shared = acquire(saved.inode(), saved.generation(), saved.isWritable());
     shared.data.inherited(saved.generation());
+    shared.staleLength.inherit(saved);
     FileHandle handle = new FileHandle(shared, shared.data.stream(readAheadBytesMax), saved);
     if (saved.hasWritten()) {
       shared.writers.add(handle);
@@ -275,32 +280,28 @@ final class OpenFiles {
     shared.handles++;
     shared.generation = Math.max(shared.generation, generation);
     if (writable && shared.dirty == null) {
-      DirtyFileRecord dirty = new DirtyFileRecord(state, inode, () -> saveLoss(shared));
+      DirtyFileRecord dirty = new DirtyFileRecord(state, inode, shared.staleLength::onDataLost);
       shared.dirty = dirty;
+      shared.races.enable();
       shared.data.setDurabilityListener(dirty);
     }
     return shared;
   }
 
-  /** Makes the error of a file's open handles survive this worker. */
-  private void saveLoss(SharedFileState file) {
-    file.staleLength = new StaleLengthGuard(System.nanoTime());
-    for (FileHandle handle : handles.values()) {
-      if (handle.file == file && handle.saved != null) {
-        handle.saved.markLostData();
+  synchronized void onTruncated(InodeId inode) {
+    SharedFileState file = files.get(inode);
+    if (file != null) {
+      DirtyFileRecord dirty = file.dirty;
+      if (dirty != null) {
+        dirty.onTruncated();
       }
+      file.staleLength.onTruncated();
     }
   }
 
   /** See {@link Vfs#resume}. */
   void resume(StalePageListener pages) {
-    if (state.origin() == MountState.Origin.CRASH) {
-      for (FileHandle handle : handles.values()) {
-        if (handle.inheritsLoss) {
-          handle.file.staleLength = new StaleLengthGuard(System.nanoTime());
-        }
-      }
-    }
+    writtenBeforeRestart.forEach(kernelCache::localWritesLost);
     writtenBeforeRestart.forEach(pages::onStale);
   }
 
@@ -346,6 +347,9 @@ final class OpenFiles {
         owner == HandleOwner.INTERNAL
             ? null
             : FileHandleRecord.add(state, file.inode(), handle, attributes.generation(), writable);
+    if (saved != null) {
+      shared.staleLength.onOpened(saved);
+    }
     handles.put(handle, new FileHandle(shared, file.stream(readAheadBytesMax), attributes, saved));
     return handle;
   }
@@ -462,6 +466,7 @@ final class OpenFiles {
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
+      released.file.staleLength.onReleased(released.saved);
       released.saved.remove();
     }
     InodeId inode = released.data.inode();

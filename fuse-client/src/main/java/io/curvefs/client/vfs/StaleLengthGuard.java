@@ -1,62 +1,80 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import java.util.concurrent.TimeUnit;
+import java.util.HashSet;
+import java.util.Set;
 
 /**
- * Decides when a read that reaches the end of a file must be retried, after the file has lost dirty
- * data. The kernel may then have too large a length, and pads a short read with zeros up to that
- * length. It corrects the length instead only if no write or invalidation of the file overlaps the
- * read. An overlapping write may be invisible here, because it waits for the page that is being
- * read, so reads are retried until no write has failed for a while.
+ * Tracks whether the kernel's length of an open file may still include lost data.
  *
- * <p>Times are from {@link System#nanoTime}. Thread-safe.
+ * <p>The kernel pads a short read into its page cache with zeros up to that length. It corrects the
+ * length instead only if no write overlaps the read, and such a write may be invisible here,
+ * because it waits for the page that is being read. Short reads into the page cache must therefore
+ * fail from the loss until a request shows that the kernel has the right length.
+ *
+ * <p>The state is saved in the record of each handle, so it survives the worker. Thread-safe.
  */
 final class StaleLengthGuard {
-  /** How long reads are retried after a conflict, so that waiting writes can arrive. */
-  static final long QUIET_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
-
-  /** The limit for all retries, in case a program keeps writing despite its errors. */
-  static final long ACTIVE_NANOS = TimeUnit.SECONDS.toNanos(10);
-
-  private final long lostAt;
-
-  /** The time of the loss or of the last failed write. */
   @GuardedBy("this")
-  private long conflictAt;
+  private final Set<FileHandleRecord> handles = new HashSet<>();
 
-  /** The time of the first retry since then, if {@link #hasRetried}. */
-  @GuardedBy("this")
-  private long firstRetryAt;
+  /** The length that the kernel may have because of lost data, or 0. */
+  private volatile long staleLength;
 
-  @GuardedBy("this")
-  private boolean hasRetried;
-
-  StaleLengthGuard(long lostAt) {
-    this.lostAt = lostAt;
-    this.conflictAt = lostAt;
+  /** Whether the kernel might pad the file with zeros if it ends at this offset. */
+  boolean wouldPad(long end) {
+    return end < staleLength;
   }
 
-  synchronized void onWriteFailed(long now) {
-    conflictAt = now;
-    hasRetried = false;
+  boolean isActive() {
+    return staleLength > 0;
+  }
+
+  synchronized void inherit(FileHandleRecord handle) {
+    handles.add(handle);
+    staleLength = Math.max(staleLength, handle.staleLength());
   }
 
   /**
-   * Whether a short read must be retried.
-   *
-   * @param openedAt when its handle was opened; a later open than the conflict has refreshed the
-   *     kernel's length
-   * @param startedAt when the read arrived
+   * Adds a handle. The loss has invalidated the kernel's attributes, so the permission check of an
+   * open fetches them again. The kernel accepts them if there is no writer that could overlap.
    */
-  synchronized boolean mustRetry(long openedAt, long startedAt, long now) {
-    if (startedAt - lostAt > ACTIVE_NANOS || openedAt - conflictAt > QUIET_NANOS) {
-      return false;
+  synchronized void onOpened(FileHandleRecord handle) {
+    if (isActive()) {
+      if (handles.stream().anyMatch(FileHandleRecord::isWritable)) {
+        handle.setStaleLength(staleLength);
+      } else {
+        save(0);
+      }
     }
-    if (!hasRetried) {
-      hasRetried = true;
-      firstRetryAt = now;
+    handles.add(handle);
+  }
+
+  synchronized void onReleased(FileHandleRecord handle) {
+    handles.remove(handle);
+  }
+
+  /** Records, also for later workers, that the open handles have lost data up to this offset. */
+  synchronized void onDataLost(long end) {
+    save(Math.max(staleLength, end));
+    handles.forEach(FileHandleRecord::markLostData);
+  }
+
+  /** The kernel always accepts the length in the reply to a truncate. */
+  synchronized void onTruncated() {
+    save(0);
+  }
+
+  /** The kernel appends at its own length, and so reveals it. */
+  synchronized void onAppended(FileHandleRecord handle, long kernelLength, long length) {
+    if (isActive() && !handle.hasLostData()) { // otherwise this append may be lost too
+      save(kernelLength > length ? kernelLength : 0);
     }
-    return startedAt - firstRetryAt < QUIET_NANOS;
+  }
+
+  @GuardedBy("this")
+  private void save(long length) {
+    staleLength = length;
+    handles.forEach(handle -> handle.setStaleLength(length));
   }
 }

@@ -28,7 +28,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,8 +40,6 @@ public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
 
   private static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
-
-  private static final Duration READ_RETRY_PAUSE = Duration.ofMillis(20);
 
   /** For shorter reads, a copy is cheaper than a second cache lookup. */
   private static final int BORROWED_BYTES_MIN = 128 << 10;
@@ -105,6 +103,11 @@ public final class Vfs {
    */
   public void setStalePageListener(StalePageListener listener) {
     kernelCache.setStalePageListener(listener);
+  }
+
+  /** Sets what invalidates the kernel's attributes of a file that lost data. It must not block. */
+  public void setAttributeInvalidator(Consumer<InodeId> invalidator) {
+    kernelCache.setAttributeInvalidator(invalidator);
   }
 
   /**
@@ -254,6 +257,7 @@ public final class Vfs {
           Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
           kernelCache.changedLocally(inode, after.dataVersion());
           file.changed();
+          files.onTruncated(inode);
           return after;
         });
   }
@@ -402,23 +406,45 @@ public final class Vfs {
     if (options.readAheadBytesMax() > 0 && open.markFirstRead()) {
       siblings.onRead(open.data.inode());
     }
-    Attributes attributes = open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
-    return open.data.read(open.stream, offset, dst, attributes);
+    int start = dst.position();
+    int count = open.data.read(open.stream, offset, dst, lastKnown(open));
+    // The read may have met a truncate or a loss, and taken the missing data for a hole.
+    count = (int) Math.min(count, Math.max(0, lastKnown(open).length() - offset));
+    dst.position(start + count);
+    return count;
+  }
+
+  private Attributes lastKnown(OpenFiles.FileHandle open) throws ErrorCodeException {
+    return open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
   }
 
   /**
    * Like {@link #read}, for the kernel's page cache.
    *
-   * @throws ErrorCodeException EINTR if the kernel might return zeros in place of lost appends; see
+   * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends; see
    *     {@link StaleLengthGuard}
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
-    long startedAt = System.nanoTime();
-    read(handle, offset, dst);
-    if (dst.hasRemaining() && files.get(handle).mustRetryShortRead(startedAt)) {
-      LockSupport.parkNanos(READ_RETRY_PAUSE.toNanos());
-      throw new ErrorCodeException(ErrorCode.EINTR);
+    OpenFiles.FileHandle open = files.get(handle);
+    long end = offset + read(handle, offset, dst);
+    if (dst.hasRemaining() && open.staleLength().wouldPad(end)) {
+      throw FileIo.dataDropped(open.data.inode());
     }
+  }
+
+  /** Whether {@link #readPages} would fail at the end of the file. */
+  public boolean hasStaleLength(long handle) throws ErrorCodeException {
+    OpenFiles.FileHandle open = files.get(handle);
+    return open.staleLength().isActive() && open.staleLength().wouldPad(lastKnown(open).length());
+  }
+
+  /** Reports the file's length after an append, according to the kernel and in fact. */
+  public void onAppended(long handle, long kernelLength, long length) throws ErrorCodeException {
+    files.get(handle).onAppended(kernelLength, length);
+  }
+
+  public ReadWriteRaceDetector races(long handle) throws ErrorCodeException {
+    return files.get(handle).races();
   }
 
   /**
@@ -507,18 +533,13 @@ public final class Vfs {
    */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
-    try {
-      open.throwIfDataDropped();
-      if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
-        throw new ErrorCodeException(ErrorCode.EFBIG);
-      }
-      namespace.locks().requireLocksHeld(open.data.inode());
-      quotas.chargeGrowth(open.data, offset + src.remaining());
-      open.write(offset, src);
-    } catch (IOException e) {
-      open.onWriteFailed();
-      throw e;
+    open.throwIfDataDropped();
+    if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.EFBIG);
     }
+    namespace.locks().requireLocksHeld(open.data.inode());
+    quotas.chargeGrowth(open.data, offset + src.remaining());
+    open.write(offset, src);
   }
 
   /**

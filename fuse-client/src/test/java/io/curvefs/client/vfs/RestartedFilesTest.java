@@ -225,6 +225,75 @@ class RestartedFilesTest {
     assertHasParts(2);
   }
 
+  /** Loses the file's second part, and returns a handle that was open for reading before. */
+  private long loseAppend(Storage kind) throws IOException {
+    mount(kind);
+    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
+    writePart(handle, 0);
+    vfs.flush(handle);
+    writePart(handle, 1);
+    crash();
+    return reader;
+  }
+
+  private void readAllPages(long reader) throws IOException {
+    vfs.readPages(reader, 0, ByteBuffer.allocate(4 * PART));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void short_page_reads_fail_after_lost_appends_until_an_open_without_writers(Storage kind)
+      throws IOException {
+    long reader = loseAppend(kind);
+    long later = vfs.open(file, Vfs.OpenMode.READ).handle();
+    vfs.readPages(reader, 0, ByteBuffer.allocate(PART));
+    assertThat(refusal(() -> readAllPages(reader))).isEqualTo(ErrorCode.EIO);
+    vfs.release(reader);
+    vfs.release(handle);
+    upgrade();
+    assertThat(refusal(() -> readAllPages(later))).isEqualTo(ErrorCode.EIO);
+
+    assertThat(vfs.hasStaleLength(vfs.open(file, Vfs.OpenMode.READ).handle())).isFalse();
+    crash();
+    readAllPages(later);
+  }
+
+  @Test
+  void only_an_append_at_the_right_offset_confirms_the_length() throws IOException {
+    long reader = loseAppend(Storage.BUCKET);
+    long appender = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    writePart(appender, 1);
+    vfs.onAppended(appender, 3L * PART, 2L * PART);
+    assertThat(vfs.hasStaleLength(reader)).isTrue();
+    vfs.write(appender, 2L * PART, ByteBuffer.allocate(1));
+    vfs.onAppended(appender, 2L * PART + 1, 2L * PART + 1);
+    assertThat(vfs.hasStaleLength(reader)).isFalse();
+  }
+
+  @Test
+  void a_truncate_confirms_the_length_and_a_lost_overwrite_keeps_it() throws IOException {
+    long reader = loseAppend(Storage.BUCKET);
+    long writer = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    writePart(writer, 2);
+    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(PART));
+    assertThat(vfs.hasStaleLength(reader)).isFalse();
+    writePart(writer, 0);
+    crash();
+    assertFails(writer);
+    readAllPages(reader);
+  }
+
+  @Test
+  void appends_that_are_dropped_without_a_crash_make_the_length_stale() throws IOException {
+    mount(Storage.BUCKET);
+    List<InodeId> invalidated = new ArrayList<>();
+    vfs.setAttributeInvalidator(invalidated::add);
+    writePart(handle, 0);
+    data.close(); // drops dirty data
+    assertThat(vfs.hasStaleLength(handle)).isTrue();
+    assertThat(invalidated).containsExactly(file);
+  }
+
   @Test
   void the_error_for_dropped_data_survives_an_upgrade() throws IOException {
     mount(Storage.BUCKET);

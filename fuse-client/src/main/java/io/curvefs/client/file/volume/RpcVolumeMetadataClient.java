@@ -66,7 +66,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
-    return meta.chunks(inode, first, count);
+    return namespace.chunks(inode, first, count);
   }
 
   @Override

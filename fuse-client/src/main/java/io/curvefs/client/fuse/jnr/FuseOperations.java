@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
+import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
@@ -35,6 +36,9 @@ final class FuseOperations {
   private static final int ACCESS_MODE = 3;
 
   private static final int READ_ONLY = 0;
+  private static final int WRITE_ONLY = 1;
+
+  private static final long PAGE_BYTES = PageManager.getInstance().pageSize();
 
   /** O_APPEND. */
   private static final int APPEND = 02000;
@@ -68,7 +72,6 @@ final class FuseOperations {
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
   private final FuseOpcodeTranslator opcodeShim;
-  private final ReadWriteRaceDetector recentReads = new ReadWriteRaceDetector();
 
   /**
    * Creates the request handlers.
@@ -387,6 +390,10 @@ final class FuseOperations {
       if (opened.lengthChanged()) {
         vfs.refreshLength(handle, () -> invalidateAttributes.accept(inode));
       }
+      if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) != WRITE_ONLY && vfs.hasStaleLength(handle)) {
+        delivered = replies.openedDirect(request, fileInfo, handle);
+        return;
+      }
       delivered =
           access == OpenMode.READ
               ? replies.openedReadOnly(
@@ -406,8 +413,9 @@ final class FuseOperations {
 
   private void read(long request, long inode, long size, long offset, long fileInfo)
       throws IOException {
-    if (!isDirect(fileInfo)) {
-      recentReads.add(opcodeShim.uniqueId(), inode, offset, size);
+    boolean fillsPages = usesPageCache(fileInfo);
+    if (fillsPages && !noOpen) {
+      vfs.races(FuseReplies.handle(fileInfo)).add(opcodeShim.uniqueId(), offset, size);
     }
     try (PagedBytesRange cached =
         noOpen ? null : vfs.borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
@@ -421,10 +429,15 @@ final class FuseOperations {
     data.limit((int) Math.min(size, data.capacity()));
     if (noOpen) {
       vfs.readUnopened(requests.inode(inode), offset, data);
-    } else if (isDirect(fileInfo)) {
+    } else if (!fillsPages) {
       vfs.read(FuseReplies.handle(fileInfo), offset, data);
     } else {
       vfs.readPages(FuseReplies.handle(fileInfo), offset, data);
+    }
+    if (fillsPages && size > PAGE_BYTES && data.remaining() >= PAGE_BYTES) {
+      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
+      // from the first and pads the others with zeros. After an error it reads one page at a time.
+      throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     metrics.read(data.position());
     replies.data(request);
@@ -447,17 +460,34 @@ final class FuseOperations {
       boolean appends = (FuseReplies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
       long at = appends ? vfs.appendOffset(handle, offset) : offset;
       written = vfs.write(handle, at, data);
+      if (appends) {
+        vfs.onAppended(handle, offset + written, at + written);
+      }
       if (at != offset) {
         pages.onStale(requests.inode(inode)); // the kernel cached the data at the wrong offset
-      } else if (!isDirect(fileInfo)
-          // It is unknown which reads an earlier worker has served.
-          && (isResent() || recentReads.hasOvertaken(opcodeShim.uniqueId(), inode, at, size))) {
+      } else if (!isDirect(fileInfo) && leavesStalePages(fileInfo, at, size)) {
         pages.onStale(requests.inode(inode));
         pages.await();
       }
     }
     metrics.written(written);
     replies.written(request, written);
+  }
+
+  /** Whether the page cache may lack the data of a write without O_DIRECT that was just served. */
+  private boolean leavesStalePages(long fileInfo, long offset, long size) throws IOException {
+    return !usesPageCache(fileInfo) // older kernels invalidate pages only for O_DIRECT
+        || isResent() // it is unknown which reads an earlier worker has served
+        || vfs.races(FuseReplies.handle(fileInfo))
+            .hasOvertaken(opcodeShim.uniqueId(), offset, size);
+  }
+
+  /**
+   * Whether a read or write goes through the page cache, as a mapping does even with O_DIRECT. Only
+   * direct I/O names a lock owner.
+   */
+  private static boolean usesPageCache(long fileInfo) {
+    return FuseReplies.lockOwner(fileInfo) == 0;
   }
 
   private static boolean isDirect(long fileInfo) {

@@ -43,6 +43,7 @@ final class FuseReplies {
   /** Offset of the writepage field, which jnr-fuse does not expose. */
   private static final long WRITE_PAGE = HANDLE - 8;
 
+  private static final int DIRECT_IO = 1;
   private static final int KEEP_CACHE = 1 << 1;
 
   /** The kernel's struct fuse_open_out: handle, flags, backing file id. */
@@ -206,6 +207,12 @@ final class FuseReplies {
     NativeMemory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
     NativeMemory.putInt(out + 12, localFile);
     return completeRequest().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
+  }
+
+  /** Like {@link #opened}, for a handle whose reads and writes bypass the page cache. */
+  boolean openedDirect(long request, long fileInfo, long handle) {
+    NativeMemory.putInt(fileInfo + BITS, NativeMemory.getInt(fileInfo + BITS) | DIRECT_IO);
+    return opened(request, fileInfo, handle, false);
   }
 
   /** Replies to a create request; see {@link #opened}. */

@@ -112,7 +112,8 @@ public final class JnrFuseMount {
               + " /dev/fuse must be accessible");
     }
     KernelNotifier kernel = new KernelNotifier(connection);
-    this.pages = new PageInvalidator(kernel::dropPages);
+    this.pages = new PageInvalidator(kernel::dropPages, registry);
+    vfs.setAttributeInvalidator(inode -> kernel.invalidateAttributes(inode.value()));
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
     }

@@ -4,6 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.vfs.StalePageListener;
 import io.curvefs.id.InodeId;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.util.LinkedHashSet;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -19,16 +21,26 @@ import org.slf4j.LoggerFactory;
 final class PageInvalidator implements StalePageListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(PageInvalidator.class);
 
-  /** The longest time a reply waits for pages to be invalidated. Only failing reads take longer. */
+  /**
+   * The longest time a reply waits for pages to be invalidated. The invalidation may itself be
+   * waiting for a page that the request has locked.
+   */
   private static final long WAIT_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   private final LongConsumer dropPages;
+  private final Counter timeouts;
 
   @GuardedBy("this")
   private final Set<InodeId> waiting = new LinkedHashSet<>();
 
   /** The number of queued and running invalidations. */
   private volatile int pending;
+
+  @GuardedBy("this")
+  private long completed;
+
+  /** The inode of the latest invalidation that has started. */
+  private volatile @Nullable InodeId current;
 
   @GuardedBy("this")
   private boolean closed;
@@ -38,7 +50,8 @@ final class PageInvalidator implements StalePageListener, AutoCloseable {
    *
    * @param dropPages drops all pages of an inode from the kernel's page cache; may block
    */
-  PageInvalidator(LongConsumer dropPages) {
+  PageInvalidator(LongConsumer dropPages, MeterRegistry registry) {
+    this.timeouts = registry.counter("curvefs.fuse.invalidations.timeouts");
     this.dropPages = dropPages;
     AbandonableCallRunner.daemon("fuse-invalidate", this::work).start();
   }
@@ -80,30 +93,43 @@ final class PageInvalidator implements StalePageListener, AutoCloseable {
     }
     InodeId next = waiting.iterator().next();
     waiting.remove(next);
+    current = next;
     return next;
   }
 
   private synchronized void done() {
     pending = pending - 1;
+    completed++;
     notifyAll();
   }
 
   /** Waits, with a timeout, until all pages marked stale so far have been invalidated. */
   void await() {
-    if (pending == 0) {
-      return;
+    if (pending > 0 && !awaitPending()) {
+      timeouts.increment();
+      log.warn(
+          "the kernel has not dropped the pages of inode {} within {} s, because I/O on them is"
+              + " still in flight; programs may read stale pages until it has",
+          current,
+          TimeUnit.NANOSECONDS.toSeconds(WAIT_NANOS_MAX));
     }
+  }
+
+  private synchronized boolean awaitPending() {
+    long target = completed + pending;
     long deadline = System.nanoTime() + WAIT_NANOS_MAX;
-    synchronized (this) {
-      try {
-        for (long left = WAIT_NANOS_MAX;
-            pending > 0 && left > 0;
-            left = deadline - System.nanoTime()) {
-          TimeUnit.NANOSECONDS.timedWait(this, left);
+    try {
+      while (completed < target && !closed) {
+        long left = deadline - System.nanoTime();
+        if (left <= 0) {
+          return false;
         }
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
+        TimeUnit.NANOSECONDS.timedWait(this, left);
       }
+      return true;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
     }
   }
 

@@ -82,7 +82,7 @@ class FuseOperationsTest {
             requests,
             WallClock.SYSTEM,
             inode -> {},
-            new PageInvalidator(inode -> {}),
+            new PageInvalidator(inode -> {}, registry),
             false,
             null,
             new FuseOpcodeTranslator())
