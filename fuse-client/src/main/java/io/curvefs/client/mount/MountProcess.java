@@ -457,15 +457,20 @@ public final class MountProcess implements AutoCloseable {
     }
     succession.end();
     leaveBacklog = true;
-    if (!isStillMounted()) {
-      log.info("{} is already unmounted; exiting", mountPoint);
-    } else if (!MountPointOperations.unmount(mountPoint)) {
-      log.warn("{} is in use; detaching it (lazy unmount)", mountPoint);
-      finalFlush.run();
-      MountPointOperations.detach(mountPoint);
-    }
-    if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
-      log.warn("files of {} are still open; I/O on them will fail", mountPoint);
+    try {
+      if (!isStillMounted()) {
+        log.info("{} is already unmounted; exiting", mountPoint);
+      } else if (!MountPointOperations.unmount(mountPoint)) {
+        log.warn("{} is in use; detaching it (lazy unmount)", mountPoint);
+        if (!finalFlush.run()) {
+          vfs.refuseWrites(); // no later flush is waited for
+        }
+        MountPointOperations.detach(mountPoint);
+      }
+      if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
+        log.warn("files of {} are still open; I/O on them will fail", mountPoint);
+      }
+    } finally {
       close();
     }
   }
@@ -484,6 +489,7 @@ public final class MountProcess implements AutoCloseable {
       return;
     }
     succession.end();
+    vfs.refuseWrites();
     finalFlush.run();
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.

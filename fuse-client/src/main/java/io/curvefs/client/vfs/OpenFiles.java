@@ -43,6 +43,9 @@ final class OpenFiles {
 
   private volatile @Nullable OpenListener listener;
 
+  /** Set before the final flush of the mount. */
+  private volatile boolean refusesWrites;
+
   @GuardedBy("this")
   private final Map<InodeId, SharedFileState> files = new HashMap<>();
 
@@ -88,7 +91,7 @@ final class OpenFiles {
   }
 
   /** The state of one open(2) call. */
-  static final class FileHandle {
+  final class FileHandle {
     final FileIo data;
     final ReadPatternTracker stream;
 
@@ -192,6 +195,9 @@ final class OpenFiles {
     }
 
     void write(long offset, ByteBuffer src) throws IOException {
+      if (refusesWrites) {
+        throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
+      }
       if (writesSince.get() < 0) {
         if (saved != null) {
           saved.markWritten();
@@ -211,6 +217,9 @@ final class OpenFiles {
       }
       closeFailed = false;
       written.set(true); // after the write: a duplicate descriptor may have been closed meanwhile
+      if (refusesWrites) {
+        flush(); // the final flush may have missed this write
+      }
     }
 
     /** Runs an action while all other writes of this mount to the file are blocked. */
@@ -303,6 +312,15 @@ final class OpenFiles {
   void resume(StalePageListener pages) {
     writtenBeforeRestart.forEach(kernelCache::localWritesLost);
     writtenBeforeRestart.forEach(pages::onStale);
+  }
+
+  /** See {@link Vfs#refuseWrites}. */
+  void refuseWrites() {
+    refusesWrites = true;
+  }
+
+  boolean refusesWrites() {
+    return refusesWrites;
   }
 
   /** Whether a crash would now lose data of a file that a program has open. */

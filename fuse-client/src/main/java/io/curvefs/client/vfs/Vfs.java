@@ -119,6 +119,14 @@ public final class Vfs {
     files.resume(pages);
   }
 
+  /**
+   * Fails later writes with EROFS. A write in progress flushes its own data, so one flush after
+   * this call covers every write that succeeds.
+   */
+  public void refuseWrites() {
+    files.refuseWrites();
+  }
+
   /** Returns the state that survives this process. */
   public MountState state() {
     return namespace.state();
@@ -246,7 +254,8 @@ public final class Vfs {
       if (open == null) {
         return namespace.setAttributesOnce(set);
       }
-      return mayDefer(set, inode) && open.attachToCommit(set)
+      // Checked last, because the final flush may start at any moment and miss the change.
+      return mayDefer(set, inode) && open.attachToCommit(set) && !files.refusesWrites()
           ? attributes(inode)
           : open.setAttributes(set, () -> namespace.setAttributesOnce(set));
     }

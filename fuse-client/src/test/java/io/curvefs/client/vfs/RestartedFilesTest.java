@@ -9,6 +9,7 @@ import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.MountState;
@@ -223,6 +224,44 @@ class RestartedFilesTest {
     writePart(reopened, 1);
     close(reopened);
     assertHasParts(2);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void nothing_is_left_dirty_once_writes_are_refused(Storage kind) throws IOException {
+    mount(kind);
+    writePart(handle, 0);
+    vfs.refuseWrites();
+    assertThat(refusal(() -> writePart(handle, 1))).isEqualTo(ErrorCode.EROFS);
+    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
+    assertThat(data.flushAll()).isEmpty();
+    crash();
+    close(handle);
+    assertHasParts(1);
+    assertThat(vfs.attributes(file).mode()).isEqualTo(0755);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_write_that_overlaps_the_final_flush_flushes_itself(Storage kind) throws IOException {
+    mount(kind);
+    data.open(file)
+        .setDurabilityListener(
+            new DurabilityListener() {
+              @Override
+              public void onWritten() {
+                vfs.refuseWrites();
+              }
+
+              @Override
+              public void onDurable() {}
+
+              @Override
+              public void onDropped() {}
+            });
+    writePart(handle, 0);
+    crash();
+    assertHasParts(1);
   }
 
   /** Loses the file's second part, and returns a handle that was open for reading before. */

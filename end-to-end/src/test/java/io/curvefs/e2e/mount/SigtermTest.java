@@ -1,0 +1,64 @@
+package io.curvefs.e2e.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Python;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Storage;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** SIGTERM to a mount whose programs keep writing. */
+@Timeout(300)
+@Tag("extended")
+class SigtermTest {
+  private static final String WRITERS =
+      """
+      import concurrent.futures, os, time
+      def write_until_error(file):
+          accepted = 0
+          try:
+              while True:
+                  accepted += os.write(file, b'x')
+                  time.sleep(0.001)
+          except OSError:
+              return accepted
+      pool, writers = concurrent.futures.ThreadPoolExecutor(3), []
+      def start(path):
+          writers.append(pool.submit(write_until_error, os.open(path, os.O_WRONLY | os.O_CREAT)))
+      """;
+
+  @Test
+  void every_accepted_write_is_durable_in_a_bucket_a_journal_and_a_volume() throws IOException {
+    List<Mount> mounts = // together, so that they share the grace period
+        List.of(
+            SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET)),
+            SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET), "writeback"),
+            SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.VOLUME)));
+    List<ProcessHandle> supervisors = mounts.stream().map(Mount::supervisor).toList();
+    List<Long> lostBytes = new ArrayList<>();
+    try (Python program = new Python(WRITERS)) {
+      mounts.forEach(mount -> program.run("start('%s')".formatted(mount.path("log"))));
+      supervisors.forEach(ProcessHandle::destroy);
+      supervisors.forEach(Mount::awaitEnd);
+
+      for (Mount mount : mounts) {
+        long accepted = Long.parseLong(program.ask("writers.pop(0).result()"));
+        assertThat(accepted).isPositive();
+        assertThat(mount.isMounted()).isFalse();
+        mount.mount();
+        String stored = Files.readString(mount.path("log"));
+        assertThat(stored).matches("x*");
+        lostBytes.add(Math.max(0, accepted - stored.length()));
+        mount.unmount();
+      }
+    }
+    assertThat(lostBytes).containsOnly(0L);
+  }
+}
