@@ -42,7 +42,7 @@ class_archive() {
   local release
   release=$(readlink -f "$1")
   read -r -d '' release 2> /dev/null < "${release%/bin/java}/release" || true
-  release=$(cksum <<< "$2 $release")
+  release=$(printf '%s\n' "$2 $release" | cksum)
   echo "$2/classes/${release%% *}.jsa"
 }
 
@@ -72,7 +72,7 @@ find_tmp() {
     fi
   done
   echo "curvefs: no temporary directory allows executing files: /tmp and /var/tmp are read-only" \
-    "or mounted noexec. Metaservers and mounts need one: set TMPDIR" >&2
+    "or mounted noexec. Metaservers need one: set TMPDIR" >&2
   CURVEFS_TMP= # other commands do without
 }
 
@@ -200,6 +200,13 @@ curvefs_java() {
   fi
   if [ -n "$CURVEFS_TMP" ]; then
     flags+=(-Djava.io.tmpdir="$CURVEFS_TMP")
+  fi
+  # Without this copy, jffi unpacks its library into the temporary directory, which may be full.
+  if [ -d "$CURVEFS_LIB/jni" ]; then
+    flags+=(-Djffi.boot.library.path="$CURVEFS_LIB/jni")
+  fi
+  if [ -n "${CURVEFS_START_DIRECTORY:-}" ]; then
+    flags+=(-Duser.dir="$CURVEFS_START_DIRECTORY")
   fi
   if [ -n "${CURVEFS_LOG:-}" ]; then
     flags+=(-Dcurvefs.log.file="$CURVEFS_LOG")

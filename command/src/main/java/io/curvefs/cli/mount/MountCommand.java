@@ -110,7 +110,7 @@ public final class MountCommand implements Callable<Integer> {
       mount.reportServing(); // the supervisor prints it, once
     }
     if (!foreground) {
-      System.out.close();
+      mount.redirectStandardOutput();
     }
     mount.serve();
     return 0;
@@ -135,6 +135,9 @@ public final class MountCommand implements Callable<Integer> {
         takesOver
             ? WorkerSuccession.takeOver(supervisor, source, directory, parsed, notifier::onProgress)
             : WorkerSuccession.start(supervisor);
+    if (supervisor != null) {
+      supervisor.startHeartbeats();
+    }
     return new MountProcess(source, directory, parsed, registry, notifier, succession);
   }
 

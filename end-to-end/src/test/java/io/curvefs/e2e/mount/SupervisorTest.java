@@ -215,7 +215,7 @@ class SupervisorTest {
     Python holder = opened(other, "given-up");
     holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
     Path flags = Files.writeString(directory.resolve("flags"), "");
-    Mount mount = mountWith("CURVEFS_JAVA_FLAGS+=' @" + flags + "'");
+    Mount mount = mountWith("CURVEFS_CRASHES_MAX=3 CURVEFS_JAVA_FLAGS+=' @" + flags + "'");
     ProcessHandle supervisor = mount.supervisor();
     Python waiter = waiter(mount, "given-up");
 
@@ -225,7 +225,9 @@ class SupervisorTest {
     assertThat(waiter.answer()).isEqualTo("ECONNABORTED");
     Mount.awaitEnd(supervisor);
     assertDead(mount);
-    assertThat(directory.resolve("log")).content().contains("NoSuchFlag", "giving up after 5");
+    assertThat(directory.resolve("log"))
+        .content()
+        .contains("NoSuchFlag", "restarting it in 1 s", "giving up after 3");
     Shell.run("umount", "-l", mount.root()).ok();
   }
 

@@ -13,6 +13,7 @@ import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
@@ -27,11 +28,14 @@ import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3SettingsFiles;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
+import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -45,6 +49,8 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -121,14 +127,25 @@ public final class MountProcess implements AutoCloseable {
     ProcessLabels.registerMount(registry, spec.fileSystem(), this.mountPoint.toString());
     boolean mounted = false;
     try {
-      if (options.metrics() != null) {
-        MetricsEndpoint metrics =
-            opened(MetricsEndpoint.start(options.metrics(), registry, "option metrics"));
-        log.info("metrics of {} are at {}", this.mountPoint, metrics.url());
+      HostPort metrics = options.metrics();
+      if (metrics != null) {
+        openOptional(() -> MetricsEndpoint.start(metrics, registry, "option metrics"))
+            .ifPresent(endpoint -> log.info("metrics of {} are at {}", mountPoint, endpoint.url()));
       }
+      Path accessLogFile = options.accessLog();
       AccessLog accessLog =
-          options.accessLog() == null ? null : opened(accessLog(options.accessLog()));
-      MetaClient meta = opened(connect(spec, this.mountPoint, options, registry, state));
+          accessLogFile == null ? null : openOptional(() -> accessLog(accessLogFile)).orElse(null);
+      RetainedFiles files = new RetainedFiles(state, succession.isRestart());
+      S3SettingsFiles.byProperty().forEach(files::provide);
+      TokenSource tokens =
+          new RetainedTokens(
+              Objects.requireNonNullElse(options.meta().tokens(), TokenSource.of(null)),
+              spec.fileSystem(),
+              files);
+      MetaClient meta =
+          opened(
+              connect(
+                  spec, this.mountPoint, options, options.meta().with(tokens), registry, state));
       FileSystem fileSystem = meta.fileSystem();
       boolean localLocks =
           options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures();
@@ -266,7 +283,13 @@ public final class MountProcess implements AutoCloseable {
       throws IOException {
     requireOutside(mountPoint, options);
     try (MetaClient meta =
-        connect(spec, mountPoint, options, new SimpleMeterRegistry(), MountState.inMemory())) {
+        connect(
+            spec,
+            mountPoint,
+            options,
+            options.meta(),
+            new SimpleMeterRegistry(),
+            MountState.inMemory())) {
       FileSystem fileSystem = meta.fileSystem();
       if (!fileSystem.hasVolumeStorage()) {
         ObjectDataPath.checkBucket(
@@ -332,6 +355,7 @@ public final class MountProcess implements AutoCloseable {
       MountSourceAddress spec,
       Path mountPoint,
       MountOptions options,
+      MetaOptions metaOptions,
       MeterRegistry registry,
       MountState state)
       throws ErrorCodeException {
@@ -349,7 +373,7 @@ public final class MountProcess implements AutoCloseable {
               spec.servers(),
               spec.fileSystem(),
               description,
-              options.meta(),
+              metaOptions,
               state.origin() == MountState.Origin.MOUNT
                   ? options.startMax()
                   : options.meta().operationMax(),
@@ -431,6 +455,35 @@ public final class MountProcess implements AutoCloseable {
   private <T extends AutoCloseable> T opened(T resource) {
     resources.push(resource);
     return resource;
+  }
+
+  private interface ComponentOpener<T> {
+    T open() throws IOException;
+  }
+
+  /** Opens a component that programs do not need, and whose failure must not prevent a restart. */
+  private <T extends AutoCloseable> Optional<T> openOptional(ComponentOpener<T> opener)
+      throws IOException {
+    try {
+      return Optional.of(opened(opener.open()));
+    } catch (IOException e) {
+      if (!succession.isRestart()) {
+        throw e;
+      }
+      log.warn("{}; continuing without this option until 'curvefs upgrade'", e.getMessage());
+      return Optional.empty();
+    }
+  }
+
+  /** Closes the launcher's pipe, and sends the JVM's output, such as thread dumps, to the log. */
+  public void redirectStandardOutput() {
+    System.out.close();
+    String file = System.getProperty("curvefs.log.file", "/dev/null");
+    int descriptor = LibC.INSTANCE.open(file, LibC.O_RDWR | LibC.O_APPEND, 0);
+    if (descriptor >= 0) {
+      LibC.INSTANCE.dup2(descriptor, 1);
+      LibC.INSTANCE.close(descriptor);
+    }
   }
 
   /**

@@ -76,7 +76,7 @@ public final class MountSupervisor {
             "");
     try (MemoryFile file = MemoryFile.create("curvefs-upgrade")) {
       Files.write(file.path(), FileNameCodec.bytes(fields));
-      Files.writeString(pipe, "upgrade " + file.path() + "\n", StandardOpenOption.WRITE);
+      Files.write(pipe, SupervisorLink.encode("upgrade " + file.path()), StandardOpenOption.WRITE);
       return awaitReply(file, supervisor, worker, warnings);
     }
   }

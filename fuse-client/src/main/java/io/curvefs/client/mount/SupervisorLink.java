@@ -86,6 +86,15 @@ public final class SupervisorLink {
     }
   }
 
+  /**
+   * Starts to send heartbeats, unless the supervisor is of a version that does not ask for them.
+   */
+  public void startHeartbeats() {
+    if (System.getenv("CURVEFS_HANG_SECONDS") != null) {
+      WorkerHeartbeat.start(() -> send("heartbeat"));
+    }
+  }
+
   /** Extends the time for which an upgrade waits for this worker. */
   public void reportProgress() {
     send("starting");
@@ -125,10 +134,19 @@ public final class SupervisorLink {
     send("handed-over");
   }
 
+  /**
+   * Returns the bytes of a message. Bash can drop a byte when a read times out: the first of a line
+   * or, in supervisors of earlier versions, its end. Hence the leading space and the empty line.
+   */
+  static byte[] encode(String message) {
+    byte[] text = FileNameCodec.bytes(" " + message.replace('\n', ' '));
+    byte[] line = Arrays.copyOf(text, Math.min(text.length + 2, MESSAGE_BYTES_MAX));
+    Arrays.fill(line, line.length - 2, line.length, (byte) '\n');
+    return line;
+  }
+
   private static boolean send(String message) {
-    byte[] text = FileNameCodec.bytes(message.replace('\n', ' '));
-    byte[] line = Arrays.copyOf(text, Math.min(text.length + 1, MESSAGE_BYTES_MAX));
-    line[line.length - 1] = '\n';
+    byte[] line = encode(message);
     return LibC.INSTANCE.write(MESSAGES, line, line.length) == line.length;
   }
 }

@@ -160,6 +160,14 @@ public final class WorkerSuccession {
     return inherited;
   }
 
+  /**
+   * Whether this worker replaces one that has exited. Unlike a mount or an upgrade, a restart has
+   * no user to correct a problem and no other worker to fall back on.
+   */
+  boolean isRestart() {
+    return inherited != null && receiver == null;
+  }
+
   /** Whether there is a supervisor that would be unable to restart this worker. */
   boolean isSupervisionBroken() {
     return supervisor != null && !connection.isAnchored();

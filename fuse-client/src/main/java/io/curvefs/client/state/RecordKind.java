@@ -121,7 +121,12 @@ public enum RecordKind {
    * handle or 0 if the owner has closed the file (64 bits each), and the first session of its
    * claim, pid, type, and 1 for flock(2) (32 bits each).
    */
-  FILE_LOCKS(46);
+  FILE_LOCKS(46),
+
+  // ---- the host: 70 to 79 ----
+
+  /** Bytes: a name, a NUL, and the content that a worker last read from a file of the host. */
+  RETAINED_FILE(70);
 
   final int code;
 

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * The source of a process's tokens. A file has one token per line; empty lines and {@code #}
  * comments are ignored.
  */
-public sealed interface TokenSource {
+public interface TokenSource {
   String VARIABLE = "CURVEFS_TOKEN";
 
   /**

@@ -15,6 +15,7 @@ public interface LibC {
 
   int O_RDWR = 2;
   int O_CREAT = 0x40;
+  int O_APPEND = 0x400;
 
   /** Without O_CREAT: opens a block device only if it is not mounted or claimed. */
   int O_EXCL = 0x80;

@@ -31,6 +31,9 @@ final class CaBundle {
   /** For mounts from fstab, which have no environment. */
   static final String DEFAULT_FILE = "/etc/curvefs/s3-ca.pem";
 
+  /** The system property that overrides both. */
+  static final String PROPERTY = "curvefs.s3.ca_bundle";
+
   static final CaBundle OF_PROCESS = new CaBundle(System.getenv(), Path.of(DEFAULT_FILE));
 
   private record Trust(TrustManagerFactory managers, SSLContext context) {}
@@ -66,9 +69,14 @@ final class CaBundle {
     return trust == null ? List.of() : List.of(trust.managers().getTrustManagers());
   }
 
+  /** Returns the file to read, which may not exist. */
+  Path file() {
+    return Path.of(System.getProperty(PROPERTY, named.isEmpty() ? defaultFile.toString() : named));
+  }
+
   private synchronized @Nullable Trust trust() throws SSLException {
-    if (loaded == null && (!named.isEmpty() || Files.exists(defaultFile))) {
-      Path file = named.isEmpty() ? defaultFile : Path.of(named);
+    Path file = file();
+    if (loaded == null && (!named.isEmpty() || Files.exists(file))) {
       try {
         loaded = load(file);
       } catch (IOException e) {

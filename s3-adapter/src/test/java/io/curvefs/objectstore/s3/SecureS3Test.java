@@ -203,6 +203,19 @@ class SecureS3Test {
   }
 
   @Test
+  void the_property_replaces_a_missing_ca_bundle(@TempDir Path directory) throws Exception {
+    Path copy = Files.writeString(directory.resolve("copy.pem"), certificate);
+    System.setProperty(CaBundle.PROPERTY, copy.toString());
+    CaBundle trusted = new CaBundle(Map.of(), directory.resolve("absent"));
+    try (S3ObjectStore store = open("localhost", trusted, S3ConnectionLimits.DEFAULTS)) {
+      assertThat(store.list("copy/", null, 1).objects()).isEmpty();
+      assertThat(S3SettingsFiles.byProperty()).containsEntry(CaBundle.PROPERTY, copy);
+    } finally {
+      System.clearProperty(CaBundle.PROPERTY);
+    }
+  }
+
+  @Test
   void an_unusable_ca_bundle_is_named_and_read_again(@TempDir Path directory) throws Exception {
     Path file = directory.resolve("ca.pem");
     CaBundle trusted = new CaBundle(Map.of("AWS_CA_BUNDLE", file.toString()), file);
