@@ -326,6 +326,8 @@ class Trial:
             if self.style == 'symlink':
                 os.symlink('old', f'{self.root}/live')
                 os.symlink('new', f'{self.root}/next')
+                if RANDOM.random() < 0.7:  # a deleted link can make the kernel repeat the lookup
+                    os.link(f'{self.root}/live', f'{self.root}/kept', follow_symlinks=False)
             elif self.style == 'file':
                 os.link(self.file('live'), self.file('old'))
         if not operation.failed:
