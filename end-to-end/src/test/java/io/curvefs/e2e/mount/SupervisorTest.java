@@ -185,10 +185,11 @@ class SupervisorTest {
   }
 
   @Test
-  void without_resending_an_upgrade_keeps_a_waiter_and_a_crash_fails_it() {
+  void before_linux_4_20_an_upgrade_keeps_a_waiter_and_a_crash_fails_it() {
     Python holder = opened(other, "old-kernel");
     holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
-    Mount mount = mountWith("CURVEFS_JAVA_FLAGS+=' -Dcurvefs.fuse.resend=false'");
+    Mount mount =
+        mountWith("CURVEFS_JAVA_FLAGS+=' -Dcurvefs.fuse.resend=false -Dcurvefs.fuse.replay=false'");
     Python kept = waiter(mount, "old-kernel");
     mount.upgrade("access_log=" + directory.resolve("access")).ok();
     holder.run("fcntl.flock(f, fcntl.LOCK_UN)");

@@ -83,7 +83,7 @@ final class InheritedLocks {
 
   /**
    * Adds a change that was in flight to the record if the metaservers have applied it. The resent
-   * request cannot be relied on for that: it may be interrupted, and older kernels do not resend.
+   * request cannot be relied on for that: it may be interrupted or fail with the worker.
    */
   private static void resolve(
       MetaClient meta, FileLockRecord saved, HandleLock pending, List<HeldFileLocks> claims)

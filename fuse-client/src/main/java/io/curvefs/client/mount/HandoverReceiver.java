@@ -9,6 +9,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.UUID;
 
 /**
@@ -25,7 +27,7 @@ final class HandoverReceiver {
 
   private final HandoverSocket socket;
   private final MountIdentity identity;
-  private final int fuseDescriptor;
+  private final List<Integer> fuseDescriptors;
   private final MemoryFile stateFile;
   private int lock = -1;
 
@@ -39,8 +41,8 @@ final class HandoverReceiver {
       throw new IOException("the descriptors of the old worker did not arrive: see ulimit -n");
     }
     this.identity = MountIdentity.decode(parts[2]);
-    this.fuseDescriptor = offer.descriptors().get(0);
-    this.stateFile = new MemoryFile(offer.descriptors().get(1));
+    this.fuseDescriptors = new ArrayList<>(offer.descriptors());
+    this.stateFile = new MemoryFile(fuseDescriptors.remove(1));
   }
 
   private static HandoverSocket connect(MountControlClient mount) throws IOException {
@@ -112,9 +114,9 @@ final class HandoverReceiver {
     return identity;
   }
 
-  /** Returns the descriptor through which the old worker reads requests. */
-  int fuseDescriptor() {
-    return fuseDescriptor;
+  /** Returns the old worker's descriptors of the connection; at least one. */
+  List<Integer> fuseDescriptors() {
+    return fuseDescriptors;
   }
 
   MemoryFile stateFile() {
@@ -131,7 +133,10 @@ final class HandoverReceiver {
     if (lock < 0 || LibC.INSTANCE.flock(lock, LOCK_EX_NB) != 0) {
       throw new IOException("cannot lock the mount's state: " + Errno.text(Errno.last()));
     }
-    socket.send(HandoverSender.STOP);
+    socket.send(
+        fuseDescriptors.size() == 1
+            ? HandoverSender.STOP
+            : HandoverSender.STOP_WITH_ALL_DESCRIPTORS);
     long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
     while (!socket.awaitReadable(PROGRESS_INTERVAL) && System.nanoTime() - deadline < 0) {
       progress.run();

@@ -12,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
@@ -28,9 +29,14 @@ import org.slf4j.LoggerFactory;
 final class HandoverSender {
   private static final Logger log = LoggerFactory.getLogger(HandoverSender.class);
 
-  // The messages, in order. The offer has the state's version, the identity and two descriptors.
+  // The messages, in order. The offer has the state's version, the identity and descriptors:
+  // the second is the state's, and the others are the connection's.
   static final String OFFER = "offer ";
   static final String STOP = "stop";
+
+  /** Replaces {@link #STOP} if the offer has more than two descriptors, and all will be used. */
+  static final String STOP_WITH_ALL_DESCRIPTORS = "stop all";
+
   static final String PREPARED = "prepared";
   static final String REFUSED = "refused ";
 
@@ -130,22 +136,35 @@ final class HandoverSender {
   private void handOver(HandoverSocket socket) throws IOException, InterruptedException {
     CompletableFuture<Boolean> step = CompletableFuture.completedFuture(true);
     try {
-      socket.send(
-          OFFER + MountState.VERSION + " " + identity.encode(),
-          fuse.connection().descriptor(),
-          stateFile.descriptor());
-      if (!socket.receive(RESPONSE_TIMEOUT).text().equals(STOP)) {
-        throw new IOException("the new worker has withdrawn");
-      }
+      List<Integer> accepted = offer(socket);
       step = AbandonableCallRunner.start("handover", Executors.callable(state::flushAhead, true));
       AbandonableCallRunner.await("the flush of dirty data", step, FLUSH_TIMEOUT);
       long pausedAt = pause(socket);
+      if (!accepted.containsAll(fuse.lockWaitDescriptors())) {
+        throw new IOException(
+            "the new worker cannot take over the programs that wait for a file lock: try again when they have it");
+      }
       step = AbandonableCallRunner.start("handover", this::prepare);
       AbandonableCallRunner.await("the flush of dirty data", step, PREPARE_TIMEOUT);
       halt(socket, pausedAt);
     } finally {
       resumeAfter(step);
     }
+  }
+
+  /** Sends the offer, and returns the descriptors that the new worker has accepted. */
+  private List<Integer> offer(HandoverSocket socket) throws IOException {
+    List<Integer> all = new ArrayList<>(fuse.handoverDescriptors());
+    all.add(1, stateFile.descriptor());
+    List<Integer> offered = all.stream().limit(HandoverSocket.DESCRIPTORS_MAX).toList();
+    socket.send(
+        OFFER + MountState.VERSION + " " + identity.encode(),
+        offered.stream().mapToInt(Integer::intValue).toArray());
+    return switch (socket.receive(RESPONSE_TIMEOUT).text()) {
+      case STOP -> offered.subList(0, 2);
+      case STOP_WITH_ALL_DESCRIPTORS -> offered;
+      default -> throw new IOException("the new worker has withdrawn");
+    };
   }
 
   private boolean prepare() throws IOException {
@@ -179,7 +198,6 @@ final class HandoverSender {
         "handing {} over to a new worker, {} ms after the last request was accepted",
         identity.entry().point(),
         TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - pausedAt));
-    fuse.saveWaitingRequests();
     state.markPrepared();
     supervisor.reportHandedOver();
     Runtime.getRuntime().halt(0);

@@ -31,6 +31,9 @@ final class HandoverSocket implements AutoCloseable {
    */
   static final String SECRET_PREFIX = "secret-";
 
+  /** The most descriptors in one message. */
+  static final int DESCRIPTORS_MAX = 8;
+
   private static final LibC LIBC = LibC.INSTANCE;
   private static final short AF_UNIX = 1;
   private static final int SOCK_SEQPACKET = 5;
@@ -114,7 +117,7 @@ final class HandoverSocket implements AutoCloseable {
         (int) check(LIBC.accept4(descriptor, 0, 0, LibC.O_CLOEXEC), "accept"));
   }
 
-  /** Sends a text that is not empty, with up to 8 descriptors. */
+  /** Sends a text that is not empty, with up to {@link #DESCRIPTORS_MAX} descriptors. */
   void send(String text, int... descriptors) throws IOException {
     byte[] bytes = FileNameCodec.bytes(text);
     int controlBytes =

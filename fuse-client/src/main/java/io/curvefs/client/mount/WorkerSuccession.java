@@ -12,6 +12,7 @@ import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.OptionalInt;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -100,7 +101,7 @@ public final class WorkerSuccession {
     receiver.identity().requireSameOptions(options);
     MemoryFile file = receiver.stateFile();
     if (!supervisor.hasState()) {
-      FuseConnection.attach(SupervisorLink.FUSE, receiver.fuseDescriptor());
+      FuseConnection.attach(SupervisorLink.FUSE, receiver.fuseDescriptors().get(0));
       supervisor.share(file);
     } else if (!Files.isSameFile(file.path(), new MemoryFile(SupervisorLink.STATE).path())) {
       throw new IOException("another mount is at " + mountPoint + " now");
@@ -114,8 +115,7 @@ public final class WorkerSuccession {
       SupervisorLink supervisor, MemoryFile file, @Nullable HandoverReceiver receiver)
       throws IOException {
     MountState state = MountState.open(file.path());
-    OptionalInt handedOver =
-        receiver == null ? OptionalInt.empty() : OptionalInt.of(receiver.fuseDescriptor());
+    List<Integer> handedOver = receiver == null ? List.of() : receiver.fuseDescriptors();
     FuseConnection connection = FuseConnection.inherit(SupervisorLink.FUSE, handedOver, state);
     MountIdentity identity =
         state.inherited(RecordKind.FIXED_SETTINGS).stream()

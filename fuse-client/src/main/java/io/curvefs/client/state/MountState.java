@@ -208,7 +208,7 @@ public final class MountState {
     return new StateRecord(store, store.add(kind.code, words), 1);
   }
 
-  /** Adds an immutable record of any length atomically. */
+  /** Adds a byte record of any length atomically. */
   @CanIgnoreReturnValue
   public StateRecord addBytes(RecordKind kind, byte[] bytes) {
     return new StateRecord(store, store.addBytes(kind.code, bytes), 1);

@@ -14,11 +14,19 @@ public enum RecordKind {
   /** Bytes: the settings that a successor cannot change, as "name=value", each ended by a NUL. */
   FIXED_SETTINGS(2),
 
-  /** Bytes: a blocking lock request that has no reply, for kernels that cannot resend it. */
+  /**
+   * Bytes: a copy of a request in flight. After a handover, only blocking lock requests have one.
+   */
   WAITING_REQUEST(3),
 
   /** Bytes, with the option idmap: the first worker's pid namespace, as in /proc/self/ns/pid. */
   PID_NAMESPACE(4),
+
+  /**
+   * Bytes, written by the kernel: the start of the last request that a thread has read, which may
+   * have been answered.
+   */
+  RECEIVED_REQUEST(5),
 
   // ---- files and directories: 10 to 39; numbers in byte records are little-endian ----
 

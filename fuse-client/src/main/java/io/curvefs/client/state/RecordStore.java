@@ -10,6 +10,7 @@ import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
 import java.util.function.IntFunction;
+import java.util.stream.IntStream;
 
 /**
  * An array of 128-byte slots in memory that outlives the process. Slot 0 is the header. Word 0 of
@@ -34,7 +35,7 @@ final class RecordStore {
   private static final int LENGTH = 1;
   private static final int NEXT = 2;
   private static final int DATA = 3;
-  private static final int DATA_BYTES = (WORDS - DATA) * Long.BYTES;
+  static final int DATA_BYTES = (WORDS - DATA) * Long.BYTES;
 
   private final IntFunction<ByteBuffer> chunkSource;
 
@@ -164,6 +165,12 @@ final class RecordStore {
       part = next(part);
     }
     return bytes;
+  }
+
+  long[] partAddresses(int slot) {
+    return IntStream.iterate(slot, part -> part != 0, this::next)
+        .mapToLong(part -> address(part, DATA))
+        .toArray();
   }
 
   void remove(int slot) {

@@ -7,8 +7,8 @@ import java.util.List;
 
 /**
  * One FUSE request, from its arrival until its reply. Before a step that must not run twice, a
- * handler writes a <i>note</i>. If the worker dies before the reply, the kernel resends the request
- * with the same id, and the successor's handler finds the note. Thread-safe.
+ * handler writes a <i>note</i>. If the worker dies before the reply, the successor gets the request
+ * with the same id, from the kernel or from the state, and its handler finds the note. Thread-safe.
  */
 public final class RequestScope {
   /**

@@ -4,10 +4,13 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Objects;
 
 /**
- * One record of the {@link MountState}: a few 64-bit words, or immutable bytes. Once it is removed,
- * its words read as 0 and ignore writes. Thread-safe.
+ * One record of the {@link MountState}: a few 64-bit words, or bytes. Once it is removed, its words
+ * read as 0 and ignore writes. Thread-safe.
  */
 public final class StateRecord {
+  /** The content of a byte record is stored in parts of this size. */
+  public static final int PART_BYTES = RecordStore.DATA_BYTES;
+
   private final RecordStore store;
 
   /** The position in the slot of the record's word 0. */
@@ -41,6 +44,14 @@ public final class StateRecord {
   /** Returns the content of a record from {@link MountState#addBytes}; empty once it is removed. */
   public synchronized byte[] bytes() {
     return slot == 0 ? new byte[0] : store.bytes(slot);
+  }
+
+  /**
+   * Returns the addresses of a byte record's parts, so that a system call can fill them. They are
+   * valid until the record is removed.
+   */
+  public synchronized long[] partAddresses() {
+    return store.partAddresses(slot);
   }
 
   /** Removes the record atomically. Idempotent. */

@@ -71,6 +71,8 @@ public interface LibC {
 
   long read(int descriptor, long buffer, long count);
 
+  long readv(int descriptor, long vector, int count);
+
   long write(int descriptor, long buffer, long count);
 
   long write(int descriptor, @In byte[] buffer, long count);

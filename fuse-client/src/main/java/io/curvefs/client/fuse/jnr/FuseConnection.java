@@ -3,12 +3,17 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -16,9 +21,8 @@ import org.slf4j.LoggerFactory;
  * The /dev/fuse descriptors of a mount's connection, which lives as long as any of them is open.
  *
  * <p>The supervisor's descriptor is the <i>anchor</i>. A request belongs to the descriptor through
- * which it was read, and fails when that is closed. If the kernel can resend requests, the worker
- * therefore reads through the anchor, and they outlive the worker. Otherwise it reads through a
- * descriptor of its own, so that they fail instead of hanging.
+ * which it was read, and fails when that is closed. The worker therefore reads through the anchor,
+ * provided that a successor can recover the requests.
  */
 public final class FuseConnection {
   private static final Logger log = LoggerFactory.getLogger(FuseConnection.class);
@@ -31,16 +35,36 @@ public final class FuseConnection {
   /** struct pollfd: descriptor, events, returned events. */
   private static final int POLL_BYTES = 8;
 
-  private final boolean isInherited;
-  private volatile int anchor;
-  private volatile int descriptor;
-  private volatile boolean resends;
+  /** How a successor gets the requests that a worker has left unanswered. */
+  private enum RequestRecovery {
+    /** The kernel queues them again, since Linux 6.9. */
+    RESEND,
 
-  private FuseConnection(boolean isInherited, int anchor, int descriptor, boolean resends) {
+    /** They are in the state, and the kernel tells which have no reply, since Linux 4.20. */
+    REPLAY,
+
+    /**
+     * Only a handover passes them on. The worker reads through a descriptor of its own, so that
+     * they fail in a crash instead of hanging.
+     */
+    HANDOVER_ONLY
+  }
+
+  private final boolean isInherited;
+  private final Queue<InheritedFuseRequest> inheritedRequests = new ConcurrentLinkedQueue<>();
+  private volatile int anchor;
+  private volatile int descriptor = NONE;
+  private volatile RequestRecovery recovery = RequestRecovery.HANDOVER_ONLY;
+
+  /** Other descriptors than the anchor, through which earlier workers read inherited requests. */
+  private volatile List<Integer> earlierDescriptors = List.of();
+
+  /** See {@link #handoverDescriptors}. */
+  private volatile int spare = NONE;
+
+  private FuseConnection(boolean isInherited, int anchor) {
     this.isInherited = isInherited;
     this.anchor = anchor;
-    this.descriptor = descriptor;
-    this.resends = resends;
   }
 
   /**
@@ -49,35 +73,68 @@ public final class FuseConnection {
    * @param anchor the supervisor's unattached descriptor, if there is a supervisor
    */
   public static FuseConnection unmounted(OptionalInt anchor) {
-    return new FuseConnection(false, anchor.orElse(NONE), NONE, false);
+    return new FuseConnection(false, anchor.orElse(NONE));
   }
 
   /**
-   * Continues the connection of a worker that has exited, and has the kernel queue its unanswered
-   * requests again.
+   * Continues the connection of a worker that has exited, and recovers its unanswered requests.
    *
-   * @param handedOver the descriptor through which that worker read, if it has passed it on
+   * @param handedOver that worker's {@link #handoverDescriptors}; empty after a crash
    */
-  public static FuseConnection inherit(int anchor, OptionalInt handedOver, MountState state)
+  public static FuseConnection inherit(int anchor, List<Integer> handedOver, MountState state)
       throws IOException {
-    boolean resends = canResend(initRequest(state));
-    if (resends || handedOver.isEmpty()) {
-      state.inherited(RecordKind.WAITING_REQUEST).forEach(StateRecord::remove);
+    FuseConnection connection = new FuseConnection(true, anchor);
+    connection.recover(handedOver, state);
+    return connection;
+  }
+
+  private void recover(List<Integer> handedOver, MountState state) throws IOException {
+    recovery = chooseRecovery(initRequest(state));
+    descriptor = anchor;
+    switch (recovery) {
+      case RESEND -> {
+        state.inherited(RecordKind.RECEIVED_REQUEST).forEach(StateRecord::remove);
+        state.inherited(RecordKind.WAITING_REQUEST).forEach(StateRecord::remove);
+        KernelNotifier.resend(anchor);
+      }
+      case REPLAY -> earlierDescriptors = handedOver;
+      case HANDOVER_ONLY -> {
+        state.inherited(RecordKind.RECEIVED_REQUEST).forEach(StateRecord::remove);
+        if (handedOver.isEmpty()) {
+          state.inherited(RecordKind.WAITING_REQUEST).forEach(StateRecord::remove);
+        }
+        descriptor = handedOver.isEmpty() ? cloneAnchor() : handedOver.get(0);
+      }
     }
-    if (resends) {
-      KernelNotifier.resend(anchor);
-      handedOver.ifPresent(LibC.INSTANCE::close);
-      return new FuseConnection(true, anchor, anchor, true);
+    for (InheritedFuseRequest request : InheritedFuseRequest.recover(state, this::descriptorOf)) {
+      if (request.isComplete()) {
+        inheritedRequests.add(request);
+      } else {
+        log.warn(
+            "a request of {} bytes fails with EIO: its data was lost with the previous worker",
+            request.length());
+        KernelNotifier.fail(request.descriptor(), request.id(), ErrorCode.EIO);
+        request.saved().remove();
+      }
     }
-    if (handedOver.isPresent()) {
-      return new FuseConnection(true, anchor, handedOver.getAsInt(), false);
-    }
-    int own = LibC.INSTANCE.open("/dev/fuse", LibC.O_RDWR | LibC.O_CLOEXEC, 0);
-    if (own < 0) {
+    earlierDescriptors =
+        inheritedRequests.stream()
+            .map(InheritedFuseRequest::descriptor)
+            .filter(each -> each != descriptor)
+            .distinct()
+            .toList();
+    handedOver.stream()
+        .filter(each -> each != descriptor && !earlierDescriptors.contains(each))
+        .forEach(LibC.INSTANCE::close);
+  }
+
+  private int cloneAnchor() throws IOException {
+    int clone = LibC.INSTANCE.open("/dev/fuse", LibC.O_RDWR | LibC.O_CLOEXEC, 0);
+    if (clone < 0) {
       throw new IOException("cannot open /dev/fuse: " + Errno.text(Errno.last()));
     }
-    attach(own, anchor);
-    return new FuseConnection(true, anchor, own, false);
+    attach(clone, anchor);
+    return clone;
   }
 
   static byte[] initRequest(MountState state) throws IOException {
@@ -88,9 +145,17 @@ public final class FuseConnection {
     return saved.get(0).bytes();
   }
 
-  private static boolean canResend(byte[] initRequest) {
-    return FuseInitHandshake.offersResend(initRequest)
-        && !"false".equals(System.getProperty("curvefs.fuse.resend"));
+  private static RequestRecovery chooseRecovery(byte[] initRequest) {
+    if (FuseInitHandshake.offersResend(initRequest) && isEnabled("curvefs.fuse.resend")) {
+      return RequestRecovery.RESEND;
+    }
+    return FuseInitHandshake.hasDerivedInterruptIds(initRequest) && isEnabled("curvefs.fuse.replay")
+        ? RequestRecovery.REPLAY
+        : RequestRecovery.HANDOVER_ONLY;
+  }
+
+  private static boolean isEnabled(String property) {
+    return !"false".equals(System.getProperty(property));
   }
 
   /** Attaches a newly opened /dev/fuse to the connection of another descriptor. */
@@ -112,7 +177,11 @@ public final class FuseConnection {
     try {
       if (anchor != NONE) {
         attach(anchor, descriptor);
-        resends = canResend(initRequest) && LibC.INSTANCE.dup2(anchor, descriptor) == descriptor;
+        RequestRecovery chosen = chooseRecovery(initRequest);
+        if (chosen != RequestRecovery.HANDOVER_ONLY
+            && LibC.INSTANCE.dup2(anchor, descriptor) == descriptor) {
+          recovery = chosen;
+        }
       }
     } catch (IOException e) {
       log.warn("cannot share the FUSE connection with the supervisor: {}", e.getMessage());
@@ -130,9 +199,47 @@ public final class FuseConnection {
     return anchor != NONE;
   }
 
-  /** Whether the successor will receive the requests that this process leaves unanswered. */
-  boolean resends() {
-    return resends;
+  /** Returns the requests of earlier workers that this one has yet to start. */
+  Queue<InheritedFuseRequest> inheritedRequests() {
+    return inheritedRequests;
+  }
+
+  /** Has the kernel repeat an interrupt of the request that an earlier worker may have consumed. */
+  void repeatInterrupt(InheritedFuseRequest request) {
+    if (recovery == RequestRecovery.REPLAY) {
+      KernelNotifier.repeatInterrupt(request.descriptor(), request.id());
+    }
+  }
+
+  /** Returns the descriptor for the reply to a request, unless it is known to have one already. */
+  OptionalInt descriptorOf(long requestId) {
+    if (recovery != RequestRecovery.REPLAY) {
+      return OptionalInt.of(descriptor);
+    }
+    return Stream.concat(Stream.of(descriptor), earlierDescriptors.stream())
+        .mapToInt(Integer::intValue)
+        .filter(each -> KernelNotifier.awaitsReply(each, requestId))
+        .findFirst();
+  }
+
+  /**
+   * Returns the descriptors for a successor. A worker of release 01bde676 uses only the first, and
+   * cannot replay requests after a crash. Unless it has lock waiters to answer, it therefore gets
+   * one that closes when it dies.
+   *
+   * @param ofLockWaits the descriptors of the requests that wait for a lock
+   */
+  List<Integer> handoverDescriptors(List<Integer> ofLockWaits) throws IOException {
+    if (recovery != RequestRecovery.REPLAY) {
+      return List.of(descriptor);
+    }
+    if (spare == NONE) {
+      spare = cloneAnchor();
+    }
+    List<Integer> all = new ArrayList<>(ofLockWaits.isEmpty() ? List.of(spare) : ofLockWaits);
+    all.add(descriptor);
+    all.addAll(earlierDescriptors);
+    return all.stream().distinct().toList();
   }
 
   /** Returns the descriptor through which requests are read and answered. */

@@ -81,6 +81,7 @@ final class FuseInitHandshake {
   /** struct fuse_in_header; then fuse_init_in: major, minor, max_readahead, flags, ... */
   private static final int IN_HEADER_BYTES = 40;
 
+  private static final int IN_UNIQUE = 8;
   private static final int IN_MINOR = IN_HEADER_BYTES + 4;
   private static final int IN_FLAGS = IN_HEADER_BYTES + 12;
   private static final int IN_MORE_FLAGS = IN_HEADER_BYTES + 16;
@@ -137,6 +138,14 @@ final class FuseInitHandshake {
 
   static boolean offersResend(byte[] request) {
     return (offeredMore(request) & HAS_RESEND) != 0;
+  }
+
+  /**
+   * Whether an interrupt has its request's id plus one, as since Linux 4.20. Requests then have
+   * even ids; before, INIT had the id 1.
+   */
+  static boolean hasDerivedInterruptIds(byte[] request) {
+    return ByteBuffer.wrap(request).order(ByteOrder.nativeOrder()).getLong(IN_UNIQUE) % 2 == 0;
   }
 
   private static int offeredMore(byte[] request) {

@@ -1,6 +1,13 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.state.MountState;
+import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.NativeMemory;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Receives requests from the kernel and dispatches them through libfuse. Replaces libfuse's session
@@ -8,8 +15,7 @@ import io.curvefs.runtime.libc.NativeMemory;
  * Thread-safe.
  */
 final class FuseRequestLoop {
-  /** -EINTR. */
-  private static final int INTERRUPTED = -4;
+  private static final Logger log = LoggerFactory.getLogger(FuseRequestLoop.class);
 
   private final LibFuse libFuse;
   private final long session;
@@ -17,6 +23,12 @@ final class FuseRequestLoop {
   private final FuseOpcodeTranslator opcodeShim;
   private final InFlightFuseRequests inFlight;
   private final FuseRequestGate gate;
+  private final FuseConnection connection;
+  private final MountState state;
+  private final LongSupplier newSession;
+
+  /** The channels for replies to inherited requests, by descriptor. */
+  private final Map<Integer, Long> replyChannels = new ConcurrentHashMap<>();
 
   FuseRequestLoop(
       LibFuse libFuse,
@@ -24,7 +36,13 @@ final class FuseRequestLoop {
       long channel,
       FuseOpcodeTranslator opcodeShim,
       InFlightFuseRequests inFlight,
-      FuseRequestGate gate) {
+      FuseRequestGate gate,
+      FuseConnection connection,
+      MountState state,
+      LongSupplier newSession) {
+    this.connection = connection;
+    this.state = state;
+    this.newSession = newSession;
     this.gate = gate;
     this.inFlight = inFlight;
     this.libFuse = libFuse;
@@ -34,53 +52,63 @@ final class FuseRequestLoop {
   }
 
   /**
-   * Serves requests one at a time until unmount. Must start after the {@link FuseInitHandshake},
-   * which negotiates the maximum request size.
+   * Serves requests one at a time until unmount, inherited ones first. Must start after the {@link
+   * FuseInitHandshake}, which negotiates the maximum request size.
    */
   FuseRequestThreadPool.ExitReason run(FuseRequestThreadPool threads) {
-    long bytes = libFuse.fuse_chan_bufsize(channel);
-    long buffer = NativeMemory.allocateUninitialized(bytes);
-    long holder = NativeMemory.allocate(Long.BYTES);
-    try (FuseRequestGate.RequestReader reader = gate.register()) {
+    try (FuseRequestGate.RequestReader reader = gate.register();
+        FuseRequestBuffer buffer =
+            new FuseRequestBuffer(state, libFuse.fuse_chan_bufsize(channel))) {
+      long request = buffer.address();
+      reader.pass();
+      InheritedFuseRequest inherited;
+      while ((inherited = connection.inheritedRequests().poll()) != null) {
+        threads.requestStarted();
+        replay(inherited, request);
+        if (!threads.requestFinished()) {
+          return FuseRequestThreadPool.ExitReason.RETIRED;
+        }
+      }
       while (true) {
-        NativeMemory.putLong(holder, channel); // fuse_chan_recv may overwrite it
         reader.beforeRead();
-        int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
+        int received = buffer.read(connection.descriptor());
         reader.afterRead();
         if (received > 0) {
           threads.requestStarted();
-          inFlight.serve(buffer, () -> process(buffer, received));
+          inFlight.serve(request, false, () -> process(request, received, channel));
           if (!threads.requestFinished()) {
             return FuseRequestThreadPool.ExitReason.RETIRED;
           }
-        } else if (received != INTERRUPTED) {
-          return received == 0
-              ? FuseRequestThreadPool.ExitReason.UNMOUNTED
-              : FuseRequestThreadPool.ExitReason.FAILED;
+        } else if (received == -Errno.ENODEV) {
+          return FuseRequestThreadPool.ExitReason.UNMOUNTED;
+        } else if (received != -Errno.EINTR && received != -Errno.ENOENT) { // an aborted request
+          log.error("cannot read from /dev/fuse: {}", Errno.text(-received));
+          return FuseRequestThreadPool.ExitReason.FAILED;
         }
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       return FuseRequestThreadPool.ExitReason.FAILED;
-    } finally {
-      NativeMemory.free(buffer);
-      NativeMemory.free(holder);
     }
   }
 
-  /** Serves a request that an earlier worker has read. */
-  void replay(byte[] request) throws InterruptedException {
-    long buffer = NativeMemory.allocate(request.length);
-    try {
-      NativeMemory.buffer(buffer, request.length).put(request);
-      inFlight.serve(buffer, () -> process(buffer, request.length));
-    } finally {
-      NativeMemory.free(buffer);
-    }
+  private void replay(InheritedFuseRequest request, long buffer) throws InterruptedException {
+    long replyChannel = replyChannels.computeIfAbsent(request.descriptor(), this::newChannel);
+    NativeMemory.buffer(buffer, request.length()).put(request.saved().bytes(), 0, request.length());
+    inFlight.serve(buffer, true, () -> process(buffer, request.length(), replyChannel));
+    request.saved().remove(); // the request has a reply or a new copy
+    connection.repeatInterrupt(request);
   }
 
-  private void process(long request, int bytes) {
+  /** In libfuse, a channel must belong to a session, and a session has only one channel. */
+  private long newChannel(int descriptor) {
+    long created = libFuse.fuse_kern_chan_new(descriptor);
+    libFuse.fuse_session_add_chan(newSession.getAsLong(), created);
+    return created;
+  }
+
+  private void process(long request, int bytes, long replyChannel) {
     int begin = opcodeShim.translate(request);
-    libFuse.fuse_session_process(session, request + begin, bytes - begin, channel);
+    libFuse.fuse_session_process(session, request + begin, bytes - begin, replyChannel);
   }
 }

@@ -2,9 +2,10 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.runtime.libc.NativeMemory;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -12,6 +13,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.IntPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -35,8 +37,10 @@ final class InFlightFuseRequests {
   static final long RESENT = 1L << 63;
 
   // Opcodes of linux/fuse.h.
+  private static final int WRITE = 16;
   private static final int RELEASE = 18;
   private static final int RELEASEDIR = 29;
+  private static final int SETLK = 32;
   private static final int SETLKW = 33;
   private static final int COPY_FILE_RANGE = 47;
 
@@ -48,7 +52,7 @@ final class InFlightFuseRequests {
 
   /** The opcodes that change attributes, directory entries, data or locks. */
   private static final Set<Integer> MUTATIONS =
-      Set.of(4, 6, 8, 9, 10, 11, 12, 13, 16, 32, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
+      Set.of(4, 6, 8, 9, 10, 11, 12, 13, WRITE, SETLK, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
 
   // Offsets in struct fuse_in_header, and in the bodies that name a second inode.
   private static final int OPCODE = 4;
@@ -82,8 +86,8 @@ final class InFlightFuseRequests {
     private final long began = nanoTime.getAsLong();
     private final RequestScope scope;
 
-    /** A copy of the request if it may wait for a lock, otherwise null. */
-    private final byte @Nullable [] lockWait;
+    /** Null unless {@link #needsCopy}. */
+    private final @Nullable StateRecord copy;
 
     private boolean isDeferred;
 
@@ -93,7 +97,7 @@ final class InFlightFuseRequests {
     @GuardedBy("this")
     private boolean hasEnded;
 
-    private InFlightRequest(long header) {
+    private InFlightRequest(long header, boolean isReplayed) {
       opcode = NativeMemory.getInt(header + OPCODE);
       unique = NativeMemory.getLong(header + UNIQUE);
       node = NativeMemory.getLong(header + NODE);
@@ -103,10 +107,31 @@ final class InFlightFuseRequests {
       } else {
         otherNode = RENAMES.contains(opcode) ? NativeMemory.getLong(header + RENAME_TARGET) : node;
       }
-      scope = state.beginRequest(unique & ~RESENT, (unique & RESENT) != 0);
-      lockWait = opcode == SETLKW ? new byte[NativeMemory.getInt(header)] : null;
-      if (lockWait != null) {
-        NativeMemory.buffer(header, lockWait.length).get(lockWait);
+      scope = state.beginRequest(unique & ~RESENT, isReplayed || (unique & RESENT) != 0);
+      int length = NativeMemory.getInt(header);
+      if (needsCopy(length)) {
+        byte[] bytes = new byte[length];
+        NativeMemory.buffer(header, length).get(bytes);
+        copy = state.addBytes(RecordKind.WAITING_REQUEST, bytes);
+      } else {
+        copy = null;
+      }
+    }
+
+    /**
+     * Whether a successor needs more than {@link FuseRequestBuffer} saves: the request outlasts its
+     * thread's next read, or is too long. A write is not worth copying, because a crash just after
+     * its reply loses the data anyway.
+     */
+    private boolean needsCopy(int length) {
+      return opcode == SETLK
+          || opcode == SETLKW
+          || (length > FuseRequestBuffer.SAVED_BYTES && opcode != WRITE);
+    }
+
+    private void removeCopy() {
+      if (copy != null) {
+        copy.remove();
       }
     }
 
@@ -125,6 +150,7 @@ final class InFlightFuseRequests {
 
     /** Marks the request as finished after its reply has been sent. */
     synchronized void end() {
+      removeCopy();
       scope.end();
       hasEnded = true;
       requests.remove(this);
@@ -159,9 +185,13 @@ final class InFlightFuseRequests {
     this.loggedAt = nanoTime.getAsLong();
   }
 
-  /** Runs the handler of the request at an address, after abandoned ones that it must follow. */
-  void serve(long header, Runnable handler) throws InterruptedException {
-    InFlightRequest request = new InFlightRequest(header);
+  /**
+   * Runs the handler of the request at an address, after abandoned ones that it must follow.
+   *
+   * @param isReplayed whether the request comes from the state instead of the kernel
+   */
+  void serve(long header, boolean isReplayed, Runnable handler) throws InterruptedException {
+    InFlightRequest request = new InFlightRequest(header, isReplayed);
     List<InFlightRequest> earlier =
         abandoned.isEmpty() ? List.of() : abandoned.stream().filter(request::mustFollow).toList();
     requests.add(request);
@@ -181,7 +211,7 @@ final class InFlightFuseRequests {
     }
   }
 
-  /** The calling handler's request stays in flight until another thread ends it. */
+  /** The calling handler's lock request stays in flight until another thread ends it. */
   InFlightRequest defer() {
     InFlightRequest request = CURRENT.get();
     request.isDeferred = true;
@@ -199,15 +229,11 @@ final class InFlightFuseRequests {
         .anyMatch(request -> request.opcode != SETLKW && request.scope.isResent());
   }
 
-  /** Returns the blocking lock requests for which the kernel has no reply, as it sent them. */
-  List<byte[]> lockWaits() {
-    List<byte[]> waits = new ArrayList<>();
-    for (InFlightRequest request : requests) {
-      if (request.lockWait != null && !abandoned.contains(request)) {
-        waits.add(request.lockWait);
-      }
-    }
-    return waits;
+  /** Returns the ids of the blocking lock requests. */
+  LongStream lockWaits() {
+    return requests.stream()
+        .filter(request -> request.opcode == SETLKW)
+        .mapToLong(request -> request.unique);
   }
 
   private void abandonIfKilled(InFlightRequest request) {
@@ -215,6 +241,7 @@ final class InFlightFuseRequests {
       log.debug("thread {} was killed; its request continues in the background", request.thread);
       dying.add(request.thread);
       interrupt.accept(request.unique);
+      request.removeCopy();
     }
   }
 

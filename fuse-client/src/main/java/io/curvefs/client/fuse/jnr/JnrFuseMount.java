@@ -4,7 +4,6 @@ import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
-import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
@@ -151,15 +150,21 @@ public final class JnrFuseMount {
             localFiles,
             newer)
         .install(callbacks);
-    long args = arguments(sessionOptions());
-    this.session = libFuse.fuse_lowlevel_new(args, callbacks.address(), FuseCallbackTable.BYTES, 0);
+    this.session = newSession();
     if (session == 0) {
       abortMount();
       throw new IOException("libfuse rejected the session options: see its error above");
     }
     libFuse.fuse_session_add_chan(session, channel);
-    this.loop = new FuseRequestLoop(libFuse, session, channel, newer, inFlight, gate);
+    this.loop =
+        new FuseRequestLoop(
+            libFuse, session, channel, newer, inFlight, gate, connection, state, this::newSession);
     handshake(options, localFiles);
+  }
+
+  private long newSession() {
+    return libFuse.fuse_lowlevel_new(
+        arguments(sessionOptions()), callbacks.address(), FuseCallbackTable.BYTES, 0);
   }
 
   /** Starts serving requests. */
@@ -175,17 +180,9 @@ public final class JnrFuseMount {
     return inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value();
   }
 
-  /** Serves the requests that the previous worker saved, and then drops its unclaimed notes. */
+  /** Drops the previous worker's unclaimed notes, once its requests have been served. */
   private void finishPredecessor() {
     try {
-      for (StateRecord saved : state.inherited(RecordKind.WAITING_REQUEST)) {
-        try (FuseRequestGate.RequestReader reader = gate.register()) {
-          reader.pass();
-          byte[] request = saved.bytes();
-          saved.remove();
-          loop.replay(request);
-        }
-      }
       TimeUnit.MILLISECONDS.sleep(RESEND_PERIOD.toMillis());
       while (inFlight.hasResent()) {
         TimeUnit.MILLISECONDS.sleep(RESEND_POLL_MILLIS);
@@ -193,8 +190,6 @@ public final class JnrFuseMount {
       state.finishResends();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-    } finally {
-      replies.releaseScratch();
     }
   }
 
@@ -204,7 +199,8 @@ public final class JnrFuseMount {
    * @return false after the timeout; requests are then served again
    */
   public boolean pause(Duration timeout) throws InterruptedException {
-    return gate.close(inFlight::hasOnlyLockWaits, timeout);
+    return gate.close(
+        () -> connection.inheritedRequests().isEmpty() && inFlight.hasOnlyLockWaits(), timeout);
   }
 
   /** Ends a {@link #pause}, if there is one. */
@@ -212,15 +208,19 @@ public final class JnrFuseMount {
     gate.open();
   }
 
-  /** Saves the requests that wait for a lock for the successor, unless the kernel resends them. */
-  public void saveWaitingRequests() {
-    if (!connection.resends()) {
-      inFlight.lockWaits().forEach(request -> state.addBytes(RecordKind.WAITING_REQUEST, request));
-    }
+  /** Returns the descriptors through which the requests that wait for a lock must be answered. */
+  public List<Integer> lockWaitDescriptors() {
+    return inFlight
+        .lockWaits()
+        .boxed()
+        .flatMap(id -> connection.descriptorOf(id).stream().boxed())
+        .distinct()
+        .toList();
   }
 
-  public FuseConnection connection() {
-    return connection;
+  /** See {@link FuseConnection#handoverDescriptors}. */
+  public List<Integer> handoverDescriptors() throws IOException {
+    return connection.handoverDescriptors(lockWaitDescriptors());
   }
 
   /** Undoes this process's mount after a failure. An inherited one is left to the next worker. */

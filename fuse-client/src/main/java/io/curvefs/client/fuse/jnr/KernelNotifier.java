@@ -1,8 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeThreads;
 import java.nio.ByteBuffer;
@@ -24,6 +26,9 @@ final class KernelNotifier {
   private static final int INVAL_INODE = 2;
   private static final int INVAL_ENTRY = 3;
   private static final int RESEND = 7;
+
+  /** FUSE_INT_REQ_BIT: turns the id of a request into the id of its interrupt. */
+  private static final long INTERRUPT_BIT = 1;
 
   /**
    * struct fuse_out_header: length, a notification's code or a reply's error, and the request id,
@@ -50,6 +55,25 @@ final class KernelNotifier {
   /** Has the kernel queue all requests again that were read but not answered. */
   static void resend(int descriptor) {
     write(descriptor, message(RESEND, 0, 0));
+  }
+
+  /**
+   * Whether a request was read through this descriptor and has no reply. Only then does the kernel
+   * accept a reply to the request's interrupt, which has no effect. Needs Linux 4.20.
+   */
+  static boolean awaitsReply(int descriptor, long requestId) {
+    return (requestId & INTERRUPT_BIT) == 0
+        && write(descriptor, message(0, requestId | INTERRUPT_BIT, 0));
+  }
+
+  /** Has the kernel send a request's interrupt again, if there was one. Needs Linux 4.20. */
+  static void repeatInterrupt(int descriptor, long requestId) {
+    write(descriptor, message(-Errno.EAGAIN, requestId | INTERRUPT_BIT, 0));
+  }
+
+  /** Fails a request, bypassing libfuse. */
+  static void fail(int descriptor, long requestId, ErrorCode error) {
+    write(descriptor, message(-error.code(), requestId, 0));
   }
 
   /** Invalidates the cached attributes of an inode, including its length. Does not block. */
@@ -80,7 +104,9 @@ final class KernelNotifier {
    * rejected.
    */
   void interrupt(long requestId) {
-    write(connection.descriptor(), message(-ErrorCode.EINTR.code(), requestId, 0));
+    connection
+        .descriptorOf(requestId)
+        .ifPresent(descriptor -> fail(descriptor, requestId, ErrorCode.EINTR));
   }
 
   private static ByteBuffer inodeMessage(long kernelInode, long offset) {
@@ -101,9 +127,10 @@ final class KernelNotifier {
     CompletableFuture.runAsync(() -> write(descriptor, message), isolatedThreads).join();
   }
 
-  private static void write(int descriptor, ByteBuffer message) {
+  @CanIgnoreReturnValue
+  private static boolean write(int descriptor, ByteBuffer message) {
     byte[] bytes = new byte[message.capacity()];
     message.get(0, bytes);
-    LibC.INSTANCE.write(descriptor, bytes, bytes.length);
+    return LibC.INSTANCE.write(descriptor, bytes, bytes.length) == bytes.length;
   }
 }

@@ -37,7 +37,8 @@ class InFlightFuseRequestsTest {
   private InFlightFuseRequests.InFlightRequest waiting(long unique, long node, int thread)
       throws InterruptedException {
     List<InFlightFuseRequests.InFlightRequest> deferred = new ArrayList<>();
-    requests.serve(header(WRITE, unique, node, thread), () -> deferred.add(requests.defer()));
+    requests.serve(
+        header(WRITE, unique, node, thread), false, () -> deferred.add(requests.defer()));
     return deferred.get(0);
   }
 
@@ -46,7 +47,8 @@ class InFlightFuseRequestsTest {
         new Thread(
             new FutureTask<>(
                 () -> {
-                  requests.serve(header(opcode, unique, node, ALIVE), () -> served.add(unique));
+                  requests.serve(
+                      header(opcode, unique, node, ALIVE), false, () -> served.add(unique));
                   return true;
                 }));
     thread.start();
