@@ -71,7 +71,7 @@ def wait_for(what: str, condition: Callable[[], bool]) -> None:
 
 def wait_for_progress() -> None:
     before = list(rounds)
-    wait_for("all programs", lambda: all(now > then + 2 for now, then in zip(rounds, before)))
+    wait_for("all programs", lambda: all(now > then + 2 for now, then in zip(rounds, before, strict=True)))
 
 
 def is_stopped(pid: int) -> bool:
