@@ -182,8 +182,8 @@ final class CsiVolumeDirectory implements AutoCloseable {
 
   private void requireMark(InodeId directory, Status.Code otherwise) throws IOException {
     if (!handle.isDynamic()
-        || !meta.xattrNames(directory).contains(MARK)
-        || !meta.xattr(directory, MARK).equals(mark())) {
+        || !meta.reads().xattrNames(directory).contains(MARK)
+        || !meta.reads().xattr(directory, MARK).equals(mark())) {
       throw new CsiException(
           otherwise,
           ("%s in '%s' was not created by the driver and is left untouched: move it away,"

@@ -2,7 +2,8 @@ package io.curvefs.cli.paths;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetadataCache;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.ListingState;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
@@ -72,10 +73,10 @@ public final class DirectoryPathResolver {
       return known;
     }
     Map<InodeId, ByteString> found = new HashMap<>();
-    MetadataCache.ListingState listing = namespace.beginListing();
+    ListingState listing = namespace.beginListing();
     ByteString after = ByteString.EMPTY;
     while (after != null) {
-      NamespaceClient.DirectoryPage page = namespace.list(directory, after, listing);
+      DirectoryPage page = namespace.list(directory, after, listing);
       for (DirectoryEntry entry : page.entries()) {
         if (entry.getDentry().getType() == FileType.DIRECTORY) {
           found.put(new InodeId(entry.getDentry().getChild()), entry.getName());

@@ -293,7 +293,7 @@ public abstract class InspectionFixture {
   /** Returns when the metaservers have done with the file and its objects. */
   protected void removeForGood(InodeId parent, String name) throws IOException {
     InodeId file = vfs.lookup(parent, name(name));
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     vfs.unlink(parent, name(name));
     ReadRequest.Builder rows =
         ReadRequest.newBuilder().setScanChunks(ScanChunks.newBuilder().setInode(file.value()));

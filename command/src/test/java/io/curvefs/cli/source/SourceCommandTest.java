@@ -204,7 +204,7 @@ class SourceCommandTest extends InspectionFixture {
       throws IOException {
     ImportSource source = register();
     InodeId file = new InodeId(create(root, entry(source, "e1")).getId());
-    ReadReply before = mount.meta.chunks(file, 0, 1);
+    ReadReply before = mount.meta.reads().chunks(file, 0, 1);
     Path backup = directory.resolve("night.backup");
     assertThat(curvefs("backup", backup).exit()).isZero();
     assertThat(Files.readAllBytes(backup)[11]).as("format version").isEqualTo((byte) 2);
@@ -214,7 +214,7 @@ class SourceCommandTest extends InspectionFixture {
     try (LocalCluster restored = LocalCluster.start(directory, 1, 3);
         MetaClient meta = restored.connect(fileSystem)) {
       assertThat(meta.fileSystem().getSourcesList()).containsExactly(source);
-      ReadReply after = meta.chunks(file, 0, 1);
+      ReadReply after = meta.reads().chunks(file, 0, 1);
       assertThat(after.getInodesList()).isEqualTo(before.getInodesList());
       assertThat(after.getChunksList()).isEqualTo(before.getChunksList());
     }

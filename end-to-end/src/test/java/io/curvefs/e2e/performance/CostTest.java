@@ -2,7 +2,7 @@ package io.curvefs.e2e.performance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
@@ -194,7 +194,7 @@ class CostTest {
   @Test
   @Tag("long")
   void listing_a_large_directory_costs_its_pages() throws IOException {
-    makeFiles(2 * MetaClient.LIST_PAGE + 100, "large");
+    makeFiles(2 * MetadataReader.LIST_PAGE + 100, "large");
 
     assertThat(costOfListing("large")).isEqualTo(3);
   }

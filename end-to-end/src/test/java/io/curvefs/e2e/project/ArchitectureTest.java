@@ -375,6 +375,15 @@ class ArchitectureTest {
               ".*client.file.object.(UncommittedFileWrites|PendingBlock|SealedBlockQueue|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|FileExtentCache|DirtyBlock|DirtyBlocks)");
 
   @ArchTest
+  static final ArchRule partsOfTheMetadataCacheDoNotDependOnTheirOwners =
+      noClasses()
+          .that()
+          .haveNameMatching(".*client.meta.(DirectoryListingCache|CacheExpiry|Cached).*")
+          .should()
+          .dependOnClassesThat()
+          .haveNameMatching(".*client.meta.(MetadataCache|NamespaceClient|MetaClient).*");
+
+  @ArchTest
   static final ArchRule siblingPrefetchDoesNotDependOnFileData =
       noClasses()
           .that()

@@ -3,7 +3,7 @@ package io.curvefs.client.file;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -18,7 +18,7 @@ public interface FileIo {
   InodeId inode();
 
   /** Applies the metadata returned by an open, which then also applies to the other handles. */
-  void opened(NamespaceClient.OpenedInode opened);
+  void opened(OpenedInode opened);
 
   /**
    * Replaces {@link #opened} for a handle of an earlier worker. Sends no request.

@@ -130,28 +130,29 @@ public final class BatchClient {
   public ReadReply list(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
-    return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list));
+    return meta.reads().read(directory, ReadRequest.newBuilder().setListDirectory(list));
   }
 
   /** Like {@link #list}, without any inodes. */
   public ReadReply names(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
-    return meta.read(directory, ReadRequest.newBuilder().setListDirectory(list.setNamesOnly(true)));
+    return meta.reads()
+        .read(directory, ReadRequest.newBuilder().setListDirectory(list.setNamesOnly(true)));
   }
 
   /** Reads the inodes that exist with their chunks, in no particular order. */
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
     List<InodeContents> found = new ArrayList<>(ids.size());
-    for (Map.Entry<RaftGroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+    for (Map.Entry<RaftGroupId, List<Long>> group : meta.reads().byGroup(ids).entrySet()) {
       List<Long> left = group.getValue();
       Collections.sort(left);
       while (!left.isEmpty()) {
         List<Long> some = left.subList(0, Math.min(left.size(), IDS_PER_REQUEST));
         GetContents.Builder get = GetContents.newBuilder().addAllIds(some).setXattrs(xattrs);
         ReadReply reply =
-            meta.read(group.getKey(), ReadRequest.newBuilder().setGetContents(get), 0);
+            meta.reads().read(group.getKey(), ReadRequest.newBuilder().setGetContents(get), 0);
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
           throw new ErrorCodeException(
               ErrorCode.EIO,

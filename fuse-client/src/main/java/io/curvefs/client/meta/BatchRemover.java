@@ -51,10 +51,11 @@ public final class BatchRemover {
   /** Reads the inodes that exist, by id, without leasing or caching them. */
   public Map<Long, Inode> inodes(Collection<InodeId> ids) throws ErrorCodeException {
     Map<Long, Inode> found = new HashMap<>();
-    for (Map.Entry<RaftGroupId, List<Long>> group : meta.byGroup(ids).entrySet()) {
+    for (Map.Entry<RaftGroupId, List<Long>> group : meta.reads().byGroup(ids).entrySet()) {
       ReadRequest.Builder read =
           ReadRequest.newBuilder().setGetInodes(GetInodes.newBuilder().addAllIds(group.getValue()));
-      meta.read(group.getKey(), read, 0)
+      meta.reads()
+          .read(group.getKey(), read, 0)
           .getInodesList()
           .forEach(inode -> found.put(inode.getId(), inode));
     }

@@ -191,7 +191,8 @@ public final class BlockReservationClient {
       throws ErrorCodeException {
     return changes.inSession(
         session ->
-            meta.read(
+            meta.reads()
+                .read(
                     group,
                     ReadRequest.newBuilder()
                         .setGetDiscards(

@@ -1,6 +1,5 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.client.meta.MetadataCache.ListingState;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReferenceArray;

@@ -247,7 +247,7 @@ final class CachedDirectory {
    * Extends the listed range by a page whose entries have just been stored, if the page continues
    * it. Removes the entries in between that no longer exist.
    */
-  void extendRange(PendingRead read, ByteString after, MetaClient.ReadResponse response) {
+  void extendRange(PendingRead read, ByteString after, ReadResponse response) {
     if (read.range != range || isComplete || !end.equals(after)) {
       return;
     }
@@ -292,7 +292,7 @@ final class CachedDirectory {
    *
    * @param version the directory's last cached version, or 0
    */
-  NamespaceClient.@Nullable DirectoryPage page(ByteString after, long version) {
+  @Nullable DirectoryPage page(ByteString after, long version) {
     boolean isCurrent =
         expiry.isLeased(range)
             || (range.isWalked && expiry.isFresh(range) && version <= range.version);
@@ -311,10 +311,9 @@ final class CachedDirectory {
                     .setDentry(Dentry.newBuilder().setChild(dentry.child).setTypeValue(dentry.type))
                     .build());
           }
-          return page.size() <= MetaClient.LIST_PAGE;
+          return page.size() <= MetadataReader.LIST_PAGE;
         });
-    boolean isLast = page.size() <= MetaClient.LIST_PAGE;
-    return new NamespaceClient.DirectoryPage(
-        isLast ? page : page.subList(0, MetaClient.LIST_PAGE), isLast);
+    boolean isLast = page.size() <= MetadataReader.LIST_PAGE;
+    return new DirectoryPage(isLast ? page : page.subList(0, MetadataReader.LIST_PAGE), isLast);
   }
 }

@@ -1,8 +1,6 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetadataCache.ListingState;
-import io.curvefs.client.meta.MetadataCache.LookupResult;
 import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.table.CacheSpace;
@@ -155,7 +153,7 @@ final class DirectoryListingCache {
   }
 
   /** See {@link CachedDirectory#page}. */
-  NamespaceClient.@Nullable DirectoryPage page(InodeId directory, ByteString after, long version) {
+  @Nullable DirectoryPage page(InodeId directory, ByteString after, long version) {
     CachedDirectory known = directories.get(directory);
     if (known == null) {
       return null;
@@ -211,7 +209,7 @@ final class DirectoryListingCache {
      * @return the growth in bytes for each entry, for {@link CacheSpace#admit}
      */
     int[] putPage(
-        MetaClient.ReadResponse page,
+        ReadResponse page,
         long[] childVersions,
         @Nullable ListingState listing,
         boolean extendsRange) {

@@ -29,7 +29,7 @@ final class DirectoryReader {
   /** How long a listing waits for attributes stored in another Raft group. */
   private static final Duration REMOTE_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(1);
 
-  private final MetaClient meta;
+  private final MetadataReader reads;
   private final MetadataCache cache;
   private final DirectoryListingCache names;
 
@@ -46,8 +46,11 @@ final class DirectoryReader {
    *     directory
    */
   DirectoryReader(
-      MetaClient meta, MetaOptions options, MetadataCache cache, Predicate<InodeId> isRemoved) {
-    this.meta = meta;
+      MetadataReader reads,
+      MetaOptions options,
+      MetadataCache cache,
+      Predicate<InodeId> isRemoved) {
+    this.reads = reads;
     this.cache = cache;
     this.hasLongTimeouts = options.hasLongTimeouts();
 
@@ -63,11 +66,11 @@ final class DirectoryReader {
 
   /** See {@link NamespaceClient#child}. */
   InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
-    MetadataCache.ListingState slow = cache.slowListingOf(parent, name);
+    ListingState slow = cache.slowListingOf(parent, name);
     if (slow != null) {
       listFrom(parent, name, slow);
     }
-    MetadataCache.LookupResult known = cache.resolve(parent, name);
+    LookupResult known = cache.resolve(parent, name);
     if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
       known = cache.resolve(parent, name);
     }
@@ -83,7 +86,7 @@ final class DirectoryReader {
       return fetchChild(parent, name); // the inode was evicted, and a lookup returns all of it
     }
     if (known.listing() != null) {
-      fetchWithSiblings(known.child(), known.listing(), meta.operationTimeout());
+      fetchWithSiblings(known.child(), known.listing(), reads.operationTimeout());
     }
     return known.child();
   }
@@ -97,13 +100,12 @@ final class DirectoryReader {
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginLookup(parent)) {
-      MetaClient.ReadResponse answer;
+      ReadResponse answer;
       try {
-        answer = meta.lookup(parent, name, cachesOpens && !hasRoom);
+        answer = reads.lookup(parent, name, cachesOpens && !hasRoom);
       } catch (ErrorCodeException e) {
         if (e.errorCode() == ErrorCode.ENOENT) {
-          MetaClient.ReadResponse absent =
-              MetaClient.ReadResponse.unleased(ReadReply.getDefaultInstance());
+          ReadResponse absent = ReadResponse.unleased(ReadReply.getDefaultInstance());
           cache.putLookup(read, name, absent, requestSequence, sentAt);
         } else if (e.errorCode() == ErrorCode.ESTALE) {
           cache.invalidate(parent);
@@ -126,7 +128,7 @@ final class DirectoryReader {
    * Prefetches the next entries of a listing whose names are looked up in order, but so slowly that
    * the cached results have expired.
    */
-  private void listFrom(InodeId parent, ByteString name, MetadataCache.ListingState listing) {
+  private void listFrom(InodeId parent, ByteString name, ListingState listing) {
     try {
       list(parent, before(name), PREFETCH_ENTRIES, listing);
     } catch (ErrorCodeException e) {
@@ -147,7 +149,7 @@ final class DirectoryReader {
   /**
    * Fetches the attributes that a listing lacked in one batch, when the first of them is needed.
    */
-  private void fetchWithSiblings(InodeId wanted, MetadataCache.ListingState listing, Duration max)
+  private void fetchWithSiblings(InodeId wanted, ListingState listing, Duration max)
       throws ErrorCodeException {
     if (cache.canServeAttributes(wanted)) {
       return;
@@ -155,7 +157,7 @@ final class DirectoryReader {
     List<InodeId> siblings = listing.takeBatchWith(wanted);
     if (!siblings.isEmpty()) {
       long requestSequence = cache.currentSequence();
-      for (MetaClient.FetchedAttributes heard : meta.inodes(siblings, max)) {
+      for (FetchedAttributes heard : reads.inodes(siblings, max)) {
         cache.putFetched(heard, listing, requestSequence);
       }
     }
@@ -163,7 +165,7 @@ final class DirectoryReader {
 
   /** See {@link NamespaceClient#listedAttributes}. */
   @Nullable Attributes listed(
-      InodeId parent, ByteString name, InodeId child, MetadataCache.ListingState listing) {
+      InodeId parent, ByteString name, InodeId child, ListingState listing) {
     if (!cache.resolvesTo(parent, name, child)) {
       return null;
     }
@@ -183,7 +185,7 @@ final class DirectoryReader {
       throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
-      MetaClient.ReadResponse answer = listed(directory, after, max);
+      ReadResponse answer = listed(directory, after, max);
       cache.putPage(read, answer, cache.newPrefetchListing(), true, requestSequence);
     }
   }
@@ -193,17 +195,16 @@ final class DirectoryReader {
    *
    * @param max the maximum number of entries
    */
-  NamespaceClient.DirectoryPage list(
-      InodeId directory, ByteString after, int max, MetadataCache.ListingState listing)
+  DirectoryPage list(InodeId directory, ByteString after, int max, ListingState listing)
       throws ErrorCodeException {
-    NamespaceClient.DirectoryPage known = cache.page(directory, after);
+    DirectoryPage known = cache.page(directory, after);
     if (known != null) {
       cache.touch(listing);
       return known;
     }
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
-      MetaClient.ReadResponse answer = listed(directory, after, max);
+      ReadResponse answer = listed(directory, after, max);
       List<InodeId> elsewhere =
           cache.putPage(
               read, answer, listing, staysValid(answer.leased(directory)), requestSequence);
@@ -215,19 +216,18 @@ final class DirectoryReader {
     }
   }
 
-  private static NamespaceClient.DirectoryPage page(MetaClient.ReadResponse answer) {
-    return new NamespaceClient.DirectoryPage(
-        answer.reply().getEntriesList(), answer.reply().getEnd());
+  private static DirectoryPage page(ReadResponse answer) {
+    return new DirectoryPage(answer.reply().getEntriesList(), answer.reply().getEnd());
   }
 
   /**
    * Fetches a page. Returns an empty page if this mount removed the directory while a process still
    * uses it.
    */
-  private MetaClient.ReadResponse listed(InodeId directory, ByteString after, int max)
+  private ReadResponse listed(InodeId directory, ByteString after, int max)
       throws ErrorCodeException {
     try {
-      MetaClient.ReadResponse answer = meta.list(directory, after, max);
+      ReadResponse answer = reads.list(directory, after, max);
       if (answer.reply().getInodes(0).getNlink() > 0) {
         return answer;
       } // otherwise the directory is in the trash
@@ -240,17 +240,17 @@ final class DirectoryReader {
     if (!isRemoved.test(directory)) {
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    return MetaClient.ReadResponse.unleased(ReadReply.newBuilder().setEnd(true).build());
+    return ReadResponse.unleased(ReadReply.newBuilder().setEnd(true).build());
   }
 
   /** See {@link NamespaceClient#listWithAttributes}. */
   NamespaceClient.PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
       throws ErrorCodeException {
-    NamespaceClient.DirectoryPage page = cache.page(directory, after);
+    DirectoryPage page = cache.page(directory, after);
     if (page == null) {
       long requestSequence = cache.currentSequence();
       try (DirectoryRead read = names.beginPage(directory, after, true)) {
-        MetaClient.ReadResponse answer = meta.list(directory, after, MetaClient.LIST_PAGE);
+        ReadResponse answer = reads.list(directory, after, MetadataReader.LIST_PAGE);
         cache.putPage(read, answer, null, true, requestSequence);
         page = page(answer);
       }
@@ -271,7 +271,7 @@ final class DirectoryReader {
     }
     if (!unknown.isEmpty()) {
       long requestSequence = cache.currentSequence();
-      for (MetaClient.FetchedAttributes heard : meta.inodes(unknown)) {
+      for (FetchedAttributes heard : reads.inodes(unknown)) {
         cache.putFetched(heard, null, requestSequence);
         known.put(heard.attributes().id(), heard.attributes());
       }

@@ -16,31 +16,33 @@ import java.util.List;
  * by one, it prefetches adjacent inodes while the cache has room for them. Thread-safe.
  */
 final class FileOpener {
-  private final MetaClient meta;
+  private final MetadataReader reads;
+  private final OpenFileClient opens;
   private final MetadataCache cache;
   private final InodePrefetcher prefetcher = new InodePrefetcher(this::prefetch);
 
   /** Whether responses stay valid long enough to make prefetching worthwhile. */
   private final boolean prefetches;
 
-  FileOpener(MetaClient meta, MetaOptions options, MetadataCache cache) {
-    this.meta = meta;
+  FileOpener(MetadataReader reads, OpenFileClient opens, MetaOptions options, MetadataCache cache) {
+    this.reads = reads;
+    this.opens = opens;
     this.cache = cache;
     this.prefetches = options.leases() || options.hasLongTimeouts();
   }
 
   /** See {@link NamespaceClient#openCached}. */
-  NamespaceClient.OpenedInode openCached(InodeId inode) throws ErrorCodeException {
+  OpenedInode openCached(InodeId inode) throws ErrorCodeException {
     boolean mayBeKnown = cache.canOpen(inode);
     if (!mayBeKnown && cache.hasRoom() && prefetcher.prefetchOnMiss(inode)) {
       mayBeKnown = cache.canOpen(inode);
     }
-    if (mayBeKnown && meta.openLocally(inode)) {
-      NamespaceClient.OpenedInode known = cache.open(inode);
+    if (mayBeKnown && opens.openLocally(inode)) {
+      OpenedInode known = cache.open(inode);
       if (known != null) {
         return known;
       }
-      meta.closed(inode); // the file was changed or removed before the open was recorded
+      opens.closed(inode); // the file was changed or removed before the open was recorded
     }
     return open(inode, false);
   }
@@ -50,12 +52,12 @@ final class FileOpener {
    *
    * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
-  NamespaceClient.OpenedInode open(InodeId inode, boolean toWrite) throws ErrorCodeException {
-    MetaClient.ReadResponse answer;
+  OpenedInode open(InodeId inode, boolean toWrite) throws ErrorCodeException {
+    ReadResponse answer;
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
     try {
-      answer = meta.open(inode, toWrite);
+      answer = opens.open(inode, toWrite);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         cache.invalidate(inode);
@@ -70,7 +72,7 @@ final class FileOpener {
     if (prefetches && cache.mayCacheChunks(answer.leased(inode)) && cache.hasRoom()) {
       prefetcher.countOpen();
     }
-    return new NamespaceClient.OpenedInode(attributes, chunks, sentAt);
+    return new OpenedInode(attributes, chunks, sentAt);
   }
 
   private boolean prefetch(Collection<InodeId> inodes) throws ErrorCodeException {
@@ -88,7 +90,7 @@ final class FileOpener {
     long sentAt = LeaseClock.nanos();
     long requestSequence = cache.currentSequence();
     boolean isCacheable = false;
-    for (MetaClient.FetchedFile heard : meta.files(inodes, chunks)) {
+    for (MetadataReader.FetchedFile heard : reads.files(inodes, chunks)) {
       Attributes attributes = Attributes.of(heard.file().getInode());
       cache.putFile(
           attributes, new FirstChunks(heard.file(), sentAt), heard.leased(), requestSequence);

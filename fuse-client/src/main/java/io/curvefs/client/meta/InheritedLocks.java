@@ -132,7 +132,7 @@ final class InheritedLocks {
       for (HeldFileLocks claim : claims) {
         meta.mutations().holds(claim, meta.mutations().deadline());
       }
-      List<FileLock> all = meta.locksOf(file);
+      List<FileLock> all = meta.reads().locksOf(file);
       if (meta.space().isCurrent(session)) {
         return new SessionLocks(
             session, all.stream().filter(lock -> lock.getSession() == session.value()).toList());

@@ -123,7 +123,7 @@ public final class LockClient {
 
   /** Returns the locks that all mounts hold on a file. */
   public List<FileLock> of(InodeId file) throws ErrorCodeException {
-    return meta.locksOf(file);
+    return meta.reads().locksOf(file);
   }
 
   /**

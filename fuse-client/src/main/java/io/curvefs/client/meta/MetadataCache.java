@@ -1,6 +1,5 @@
 package io.curvefs.client.meta;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.LeaseClock;
@@ -12,7 +11,6 @@ import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
-import java.lang.ref.SoftReference;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -75,55 +73,6 @@ public final class MetadataCache {
     this.directories = new DirectoryListingCache(options, space, expiry);
   }
 
-  /** A directory listing whose entries are being accessed in order. */
-  public static final class ListingState {
-    private static final int PAGES_MAX = 1024;
-
-    /** Whether each result may be used once after its timeout. */
-    final boolean allowsLateUse;
-
-    /** Identifies the listing in cached values; 1 or more. */
-    final int id;
-
-    /** See {@link CacheExpiry#now}. */
-    volatile long lastUse;
-
-    /**
-     * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
-     * needed. Softly referenced, because they can also be fetched individually.
-     */
-    @GuardedBy("this")
-    private final List<SoftReference<List<InodeId>>> remoteInodes = new ArrayList<>();
-
-    ListingState(int id, boolean allowsLateUse) {
-      this.id = id;
-      this.allowsLateUse = allowsLateUse;
-    }
-
-    /** Records the inodes whose attributes a page did not include. */
-    synchronized void addMissing(List<InodeId> page) {
-      remoteInodes.add(0, new SoftReference<>(page));
-      if (remoteInodes.size() > PAGES_MAX) {
-        remoteInodes.remove(PAGES_MAX);
-      }
-    }
-
-    /**
-     * Removes and returns the inodes to fetch in one batch with the given inode. Empty if there are
-     * none.
-     */
-    synchronized List<InodeId> takeBatchWith(InodeId wanted) {
-      for (SoftReference<List<InodeId>> each : remoteInodes) {
-        List<InodeId> page = each.get();
-        if (page != null && page.contains(wanted)) {
-          remoteInodes.remove(each);
-          return page;
-        }
-      }
-      return List.of();
-    }
-  }
-
   /** Returns the directory entries, which must be notified of this mount's changes. */
   DirectoryListingCache directories() {
     return directories;
@@ -141,23 +90,10 @@ public final class MetadataCache {
 
   // ---- directory entries ----
 
-  /**
-   * A cached lookup result.
-   *
-   * @param isLeased whether a lease guarantees that it is current
-   * @param mayResolve whether it is leased or within {@link MetaOptions#unleasedNameTimeout};
-   *     otherwise it only tells what the name has recently led to
-   */
-  record LookupResult(
-      @Nullable InodeId child,
-      @Nullable ListingState listing,
-      boolean isLeased,
-      boolean mayResolve) {}
-
   /** Returns the result that a path walk may use, or null if the leader must be asked. */
   @Nullable LookupResult resolve(InodeId parent, ByteString name) {
     LookupResult known = directories.find(parent, name);
-    return known != null && known.mayResolve ? known : leasedName(parent, name);
+    return known != null && known.mayResolve() ? known : leasedName(parent, name);
   }
 
   /**
@@ -223,10 +159,9 @@ public final class MetadataCache {
    * Returns a page of a complete listing, but only if the stat calls that follow it would also hit
    * the cache. Otherwise returns null, because refetching the page also fetches all its attributes.
    */
-  NamespaceClient.@Nullable DirectoryPage page(InodeId directory, ByteString after) {
+  @Nullable DirectoryPage page(InodeId directory, ByteString after) {
     CachedInode last = inodes.get(directory);
-    NamespaceClient.DirectoryPage page =
-        directories.page(directory, after, last == null ? 0 : last.version);
+    DirectoryPage page = directories.page(directory, after, last == null ? 0 : last.version);
     return page != null && page.entries().stream().allMatch(this::hasFreshInode) ? page : null;
   }
 
@@ -244,7 +179,7 @@ public final class MetadataCache {
   void putLookup(
       DirectoryRead read,
       ByteString name,
-      MetaClient.ReadResponse response,
+      ReadResponse response,
       long requestSequence,
       long requestedAt) {
     InodeId parent = read.directory();
@@ -289,7 +224,7 @@ public final class MetadataCache {
    */
   List<InodeId> putPage(
       DirectoryRead read,
-      MetaClient.ReadResponse page,
+      ReadResponse page,
       @Nullable ListingState listing,
       boolean extendsRange,
       long requestSequence) {
@@ -333,10 +268,7 @@ public final class MetadataCache {
    * @param inResponse the inode, if the response has it
    */
   private long versionAtLookup(
-      InodeId child,
-      @Nullable Attributes inResponse,
-      MetaClient.ReadResponse response,
-      long requestSequence) {
+      InodeId child, @Nullable Attributes inResponse, ReadResponse response, long requestSequence) {
     if (inResponse != null && response.leased(child) != null) {
       return inResponse.version();
     }
@@ -474,8 +406,7 @@ public final class MetadataCache {
    * @param listing the listing that supplied them, or null if they were requested directly
    * @param requestSequence see {@link #currentSequence}
    */
-  void putFetched(
-      MetaClient.FetchedAttributes fetched, @Nullable ListingState listing, long requestSequence) {
+  void putFetched(FetchedAttributes fetched, @Nullable ListingState listing, long requestSequence) {
     InodeId inode = fetched.attributes().id();
     admit(
         store(fetched.attributes(), null, listing, fetched.leased(), CachedInode.NOT_REQUESTED),
@@ -575,7 +506,7 @@ public final class MetadataCache {
    * Returns the latest known version of a file with its first chunks, or null unless they are
    * leased or younger than {@code open_cache}.
    */
-  NamespaceClient.@Nullable OpenedInode open(InodeId file) {
+  @Nullable OpenedInode open(InodeId file) {
     long now = LeaseClock.nanos(); // first, so that it precedes any change that the lookup misses
     CachedInode known = inodes.get(file);
     if (known == null || !known.hasChunks()) {
@@ -583,7 +514,7 @@ public final class MetadataCache {
     }
     boolean isLeased = expiry.isHeld(known.chunksEpoch);
     return isLeased || areChunksFresh(known)
-        ? new NamespaceClient.OpenedInode(
+        ? new OpenedInode(
             known.attributes(file),
             known.chunks(chunksCodec),
             isLeased ? now : known.chunksRequestedAt)

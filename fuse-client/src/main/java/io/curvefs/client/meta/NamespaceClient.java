@@ -11,7 +11,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.CommitExtents;
-import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Promise;
@@ -64,9 +63,10 @@ public final class NamespaceClient {
     this.cache = new MetadataCache(options, meta.leases(), System::nanoTime);
     meta.addLeaseListener(cache::endLease);
     this.directories =
-        new DirectoryReader(meta, options, cache, inode -> removed.getIfPresent(inode) != null);
+        new DirectoryReader(
+            meta.reads(), options, cache, inode -> removed.getIfPresent(inode) != null);
     this.directoryNames = cache.directories();
-    this.files = new FileOpener(meta, options, cache);
+    this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
     this.locks = new LockClient(meta, cache);
     this.mutator = new NamespaceMutator(meta, cache, removed);
     this.batches = new BatchClient(meta, mutator);
@@ -131,21 +131,13 @@ public final class NamespaceClient {
     directoryNames.invalidate(parent, name);
   }
 
-  /** One page of a directory. */
-  public record DirectoryPage(List<DirectoryEntry> entries, boolean last) {
-    /** The name after which the next page starts, or null if there is no next page. */
-    public @Nullable ByteString resumeAfter() {
-      return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).getName();
-    }
-  }
-
   /** Returns a counter that changes whenever this mount modifies the directory's entries. */
   public long changeCount(InodeId directory) {
     return directoryNames.changeCount(directory);
   }
 
   /** Starts an iteration over a directory. */
-  public MetadataCache.ListingState beginListing() {
+  public ListingState beginListing() {
     return cache.newListing();
   }
 
@@ -156,9 +148,9 @@ public final class NamespaceClient {
    * @throws ErrorCodeException ESTALE if another mount has removed the directory; its name may now
    *     refer to another directory
    */
-  public DirectoryPage list(InodeId directory, ByteString after, MetadataCache.ListingState listing)
+  public DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
       throws ErrorCodeException {
-    return directories.list(directory, after, MetaClient.LIST_PAGE, listing);
+    return directories.list(directory, after, MetadataReader.LIST_PAGE, listing);
   }
 
   /**
@@ -166,7 +158,7 @@ public final class NamespaceClient {
    * this mount has changed them. They remain available for a later lookup.
    */
   public @Nullable Attributes listedAttributes(
-      InodeId parent, ByteString name, InodeId child, MetadataCache.ListingState listing) {
+      InodeId parent, ByteString name, InodeId child, ListingState listing) {
     return directories.listed(parent, name, child, listing);
   }
 
@@ -209,7 +201,7 @@ public final class NamespaceClient {
 
   /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
   public Attributes attributesOrLast(InodeId inode) throws ErrorCodeException {
-    return attributesOrLast(inode, meta.operationTimeout());
+    return attributesOrLast(inode, meta.reads().operationTimeout());
   }
 
   /**
@@ -226,7 +218,7 @@ public final class NamespaceClient {
       Attributes known = cache.attributes(inode);
       return known != null
           ? known
-          : freshAttributes(inode, last == null ? meta.operationTimeout() : max);
+          : freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
     } catch (ErrorCodeException e) {
       if (last == null || !BlockReservationRetryQueue.isInDoubt(e)) {
         throw e;
@@ -236,12 +228,12 @@ public final class NamespaceClient {
   }
 
   public Attributes freshAttributes(InodeId inode) throws ErrorCodeException {
-    return freshAttributes(inode, meta.operationTimeout());
+    return freshAttributes(inode, meta.reads().operationTimeout());
   }
 
   private Attributes freshAttributes(InodeId inode, Duration max) throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
-    List<MetaClient.FetchedAttributes> found = meta.inodes(List.of(inode), max);
+    List<FetchedAttributes> found = meta.reads().inodes(List.of(inode), max);
     if (found.isEmpty()) {
       cache.invalidate(inode);
       Attributes last = removed.getIfPresent(inode);
@@ -250,7 +242,7 @@ public final class NamespaceClient {
       }
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
-    MetaClient.FetchedAttributes fetched = found.get(0);
+    FetchedAttributes fetched = found.get(0);
     cache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
     return fetched.attributes();
   }
@@ -279,19 +271,11 @@ public final class NamespaceClient {
   }
 
   /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
-  public MetaClient.FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
+  public FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
     return UsageAggregator.of(meta, meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
   }
 
   // ---- files ----
-
-  /**
-   * An inode that stays open until {@link #close}, with the metadata needed for the first reads.
-   *
-   * @param chunks the first chunks
-   * @param requestedAt a monotonic time no later than the request for the chunks
-   */
-  public record OpenedInode(Attributes attributes, FileChunks chunks, long requestedAt) {}
 
   /**
    * Opens a file for reading from cached metadata that is leased or younger than {@code
@@ -307,13 +291,13 @@ public final class NamespaceClient {
   }
 
   public void close(InodeId inode) {
-    meta.closed(inode);
+    meta.opens().closed(inode);
   }
 
-  /** Like {@link MetaClient#chunks}, and also caches the attributes in the response. */
+  /** Like {@link MetadataReader#chunks}, and also caches the attributes in the response. */
   public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
-    MetaClient.ReadResponse response = meta.fetchChunks(inode, first, count);
+    ReadResponse response = meta.reads().fetchChunks(inode, first, count);
     cache.put(
         Attributes.of(response.reply().getInodes(0)), response.leased(inode), requestSequence);
     return response.reply();

@@ -108,26 +108,27 @@ public final class NamespaceMutator {
    * Runs a mutation that removes a link and so may delete a file. The file's cached chunks are
    * dropped before the removal ends, because opens from the cache are allowed again after that.
    */
-  private MutationResult removing(
-      MetadataCache.@Nullable LookupResult previous, MutationCall action)
+  private MutationResult removing(@Nullable LookupResult previous, MutationCall action)
       throws ErrorCodeException {
-    return meta.removing(
-        previous != null && previous.isLeased()
-            ? new MetaClient.RemovalTarget(previous.child())
-            : null,
-        () -> {
-          MutationResult changed = action.run();
-          if (previous != null && previous.child() != null) {
-            cache.invalidateChunks(previous.child());
-          }
-          return changed;
-        });
+    return meta.opens()
+        .removing(
+            previous != null && previous.isLeased()
+                ? new OpenFileClient.RemovalTarget(previous.child())
+                : null,
+            () -> {
+              MutationResult changed = action.run();
+              if (previous != null && previous.child() != null) {
+                cache.invalidateChunks(previous.child());
+              }
+              return changed;
+            });
   }
 
   /** Creates a file, which stays open until {@link NamespaceClient#close}. */
   public Attributes createOpen(Create.Builder create) throws ErrorCodeException {
     return created(
-        create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
+        create,
+        meta.opens().createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
   }
 
   private Attributes created(Create.Builder create, MutationResult changed) {
@@ -145,7 +146,7 @@ public final class NamespaceMutator {
    *
    * @param previous the previous target of the entry that was removed or replaced
    */
-  private void expireRemoved(MetadataCache.@Nullable LookupResult previous) {
+  private void expireRemoved(@Nullable LookupResult previous) {
     if (previous == null || previous.child() == null) {
       return;
     }
@@ -157,7 +158,7 @@ public final class NamespaceMutator {
   }
 
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
-    MetadataCache.LookupResult known = names.find(parent, name);
+    LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
     MutationResult changed =
         mutateEntry(
@@ -173,7 +174,7 @@ public final class NamespaceMutator {
   }
 
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
-    MetadataCache.LookupResult known = names.find(parent, name);
+    LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutationResult changed =
         mutateEntry(
@@ -190,20 +191,21 @@ public final class NamespaceMutator {
       InodeId parent, List<BatchRemover.NamedInode> entries, MutationCall batch)
       throws ErrorCodeException {
     MutationResult changed =
-        meta.removing(
-            null,
-            () -> {
-              try {
-                return batch.run();
-              } finally {
-                for (BatchRemover.NamedInode entry : entries) {
-                  cache.expire(entry.id());
-                  cache.invalidateChunks(entry.id());
-                }
-                names.invalidate(parent);
-                cache.expire(parent);
-              }
-            });
+        meta.opens()
+            .removing(
+                null,
+                () -> {
+                  try {
+                    return batch.run();
+                  } finally {
+                    for (BatchRemover.NamedInode entry : entries) {
+                      cache.expire(entry.id());
+                      cache.invalidateChunks(entry.id());
+                    }
+                    names.invalidate(parent);
+                    cache.expire(parent);
+                  }
+                });
     for (BatchRemover.NamedInode entry : entries) {
       Inode inode = entry.inode();
       if (inode.getType() != FileType.REGULAR && (entry.isDirectory() || inode.getNlink() == 1)) {
@@ -257,8 +259,8 @@ public final class NamespaceMutator {
       ByteString newName,
       Function<Rename.Builder, MutateRequest.Builder> request)
       throws ErrorCodeException {
-    MetadataCache.LookupResult moved = names.find(parent, name);
-    MetadataCache.LookupResult replaced = names.find(newParent, newName);
+    LookupResult moved = names.find(parent, name);
+    LookupResult replaced = names.find(newParent, newName);
     Rename.Builder rename =
         Rename.newBuilder()
             .setParent(parent.value())
@@ -278,8 +280,7 @@ public final class NamespaceMutator {
     } finally {
       cache.invalidate(parent);
       cache.invalidate(newParent);
-      for (MetadataCache.LookupResult touched :
-          new MetadataCache.LookupResult[] {moved, replaced}) {
+      for (LookupResult touched : new LookupResult[] {moved, replaced}) {
         if (touched != null && touched.child() != null) {
           cache.expire(touched.child());
         }

@@ -50,7 +50,8 @@ public final class QuotaClient {
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     for (RaftGroupId group : meta.groups()) {
       replies.add(
-          meta.send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
+          meta.reads()
+              .send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
     }
     Map<InodeId, QuotaUse> uses = new HashMap<>();
     boolean isRecounting = false;

@@ -30,7 +30,7 @@ public final class TrashClient {
   }
 
   private CompletableFuture<ReadReply> send(RaftGroupId group, ListTrash.Builder list) {
-    return meta.send(group, ReadRequest.newBuilder().setListTrash(list), 0);
+    return meta.reads().send(group, ReadRequest.newBuilder().setListTrash(list), 0);
   }
 
   /**
@@ -47,8 +47,8 @@ public final class TrashClient {
         after = reply.getTrashAfter();
       } while (!after.isEmpty());
     }
-    for (MetaClient.FetchedAttributes fetched :
-        meta.inodes(found.stream().map(InodeId::new).toList())) {
+    for (FetchedAttributes fetched :
+        meta.reads().inodes(found.stream().map(InodeId::new).toList())) {
       Attributes known = fetched.attributes();
       if (known.nlink() == 0) {
         found.remove(known.id().value());

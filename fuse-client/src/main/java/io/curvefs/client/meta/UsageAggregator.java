@@ -23,17 +23,19 @@ final class UsageAggregator {
    * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
    *     cannot use space in other poolsets
    */
-  static MetaClient.FileSystemUsage of(MetaClient meta, String poolSet) throws ErrorCodeException {
+  static FileSystemUsage of(MetaClient meta, String poolSet) throws ErrorCodeException {
     FileSystem fileSystem = meta.fileSystem();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     List<CompletableFuture<ReadReply>> spaces = new ArrayList<>();
     for (RaftGroupId group : meta.groups()) {
       replies.add(
-          meta.send(group, ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()), 0));
+          meta.reads()
+              .send(group, ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()), 0));
       if (fileSystem.hasVolumeStorage()) {
         spaces.add(
-            meta.send(
-                group, ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance()), 0));
+            meta.reads()
+                .send(
+                    group, ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance()), 0));
       }
     }
     long bytes = 0;
@@ -44,10 +46,10 @@ final class UsageAggregator {
     }
     return fileSystem.hasVolumeStorage()
         ? onVolumes(fileSystem.getVolumeStorage(), poolSet, spaces, inodes)
-        : new MetaClient.FileSystemUsage(bytes, inodes, 0, 0);
+        : new FileSystemUsage(bytes, inodes, 0, 0);
   }
 
-  private static MetaClient.FileSystemUsage onVolumes(
+  private static FileSystemUsage onVolumes(
       VolumeStorage storage, String poolSet, List<CompletableFuture<ReadReply>> spaces, long inodes)
       throws ErrorCodeException {
     long used = 0;
@@ -63,7 +65,7 @@ final class UsageAggregator {
             .filter(volume -> volume.getPoolSet().equals(poolSet))
             .mapToLong(Volume::getBlocks)
             .sum();
-    return new MetaClient.FileSystemUsage(
+    return new FileSystemUsage(
         used * VolumeLayout.BLOCK_BYTES, inodes, total * VolumeLayout.BLOCK_BYTES, 0);
   }
 }

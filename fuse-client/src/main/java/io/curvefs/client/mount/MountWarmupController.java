@@ -9,6 +9,7 @@ import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.vfs.OpenListener;
 import io.curvefs.client.warmup.WarmupControlHandler;
@@ -214,7 +215,7 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
     if (!namespace.attributes(inode).isRegular()) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    NamespaceClient.OpenedInode opened = namespace.open(inode);
+    OpenedInode opened = namespace.open(inode);
     try {
       FileIo file = data.open(inode);
       try {

@@ -118,7 +118,7 @@ final class CloneJob implements TreeJob {
   private InodeId incompleteClone(TreeJobContext job, ByteString marker) throws ErrorCodeException {
     InodeId existing = namespace.fetchChild(job.directory(), name);
     try {
-      if (namespace.meta().xattr(existing, CloneTemplate.MARKER).equals(marker)) {
+      if (namespace.meta().reads().xattr(existing, CloneTemplate.MARKER).equals(marker)) {
         requireResumable(job, existing);
         return existing;
       }

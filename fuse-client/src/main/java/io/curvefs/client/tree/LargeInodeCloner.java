@@ -76,11 +76,11 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
     Inode original = template.source().getInode();
     InodeId source = new InodeId(original.getId());
     MetaClient meta = mount.namespace().meta();
-    for (ByteString name : meta.xattrNames(source)) {
+    for (ByteString name : meta.reads().xattrNames(source)) {
       try {
         if (CloneTemplate.mayCopy(job.caller(), original, name)) {
           SetXattr.Builder set = SetXattr.newBuilder().setInode(copy.value()).setName(name);
-          mount.namespace().setXattr(set.setValue(meta.xattr(source, name)));
+          mount.namespace().setXattr(set.setValue(meta.reads().xattr(source, name)));
         }
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENODATA) { // otherwise it was just removed

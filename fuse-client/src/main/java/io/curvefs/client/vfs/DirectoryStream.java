@@ -4,7 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetadataCache;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.ListingState;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.DirectoryOffsetIndex.ListingPage;
 import io.curvefs.error.ErrorCodeException;
@@ -43,7 +44,7 @@ final class DirectoryStream {
   private final SiblingReadAhead siblings;
   private final InodeId directory;
   private final InodeId parent;
-  private final MetadataCache.ListingState listing;
+  private final ListingState listing;
 
   @GuardedBy("this")
   private final DirectoryOffsetIndex visited = new DirectoryOffsetIndex();
@@ -196,7 +197,7 @@ final class DirectoryStream {
       if (visited.complete()) {
         return null;
       }
-      NamespaceClient.DirectoryPage loaded = namespace.list(directory, visited.lastName(), listing);
+      DirectoryPage loaded = namespace.list(directory, visited.lastName(), listing);
       siblings.listed(directory, visited.end(), loaded.entries());
       names =
           new PageEntries(
@@ -229,7 +230,7 @@ final class DirectoryStream {
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();
     while (true) {
-      NamespaceClient.DirectoryPage loaded = namespace.list(directory, after, listing);
+      DirectoryPage loaded = namespace.list(directory, after, listing);
       for (DirectoryEntry entry : loaded.entries()) {
         if (page.endsBefore(entry.getName())) {
           return found;

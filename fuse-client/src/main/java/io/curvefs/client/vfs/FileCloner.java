@@ -86,7 +86,7 @@ public final class FileCloner {
         .forEach(chunk -> unreferenced.addAll(ReferencedObjectSet.of(chunk.getExtentsList())));
     try {
       for (IndexedChunk kept :
-          namespace.meta().chunks(original, first, CHUNKS_MAX).getChunksList()) {
+          namespace.meta().reads().chunks(original, first, CHUNKS_MAX).getChunksList()) {
         unreferenced.removeAll(ReferencedObjectSet.of(kept.getChunk().getExtentsList()));
       }
     } finally {
@@ -110,13 +110,13 @@ public final class FileCloner {
   }
 
   private ReadReply sharedChunks(InodeId original, int first) throws ErrorCodeException {
-    ReadReply chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
     List<Integer> own = unshared(chunks);
     if (own.isEmpty()) {
       return chunks;
     }
     namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
-    chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
     require(unshared(chunks).isEmpty());
     return chunks;
   }

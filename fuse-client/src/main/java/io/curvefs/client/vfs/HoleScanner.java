@@ -92,7 +92,7 @@ final class HoleScanner {
 
   private void fetchChunks(long at) throws ErrorCodeException {
     int first = ChunkLayout.chunkIndex(at);
-    ReadReply reply = namespace.meta().chunks(inode, first, chunks);
+    ReadReply reply = namespace.meta().reads().chunks(inode, first, chunks);
     length = reply.getInodes(0).getLength();
     knownEnd = ((long) first + chunks) * ChunkLayout.CHUNK_BYTES;
     chunks = Math.min(4 * chunks, CHUNKS_MAX);

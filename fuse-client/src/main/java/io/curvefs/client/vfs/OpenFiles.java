@@ -7,6 +7,7 @@ import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -350,7 +351,7 @@ final class OpenFiles {
   }
 
   /** Creates a handle for a file that is already registered as open at the metaserver. */
-  long add(NamespaceClient.OpenedInode opened, HandleOwner owner) {
+  long add(OpenedInode opened, HandleOwner owner) {
     Attributes attributes = opened.attributes();
     boolean writable = owner == HandleOwner.WRITER;
     SharedFileState shared = acquire(attributes.id(), attributes.generation(), writable);

@@ -2,7 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.FileSystemUsage;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
@@ -145,7 +145,7 @@ public final class SparseFileOperations {
     open.flush();
     HoleScanner holes = new HoleScanner(namespace, file.inode(), begin);
     long lengthBefore = holes.length();
-    MetaClient.FileSystemUsage usage = namespace.usage(file.inode());
+    FileSystemUsage usage = namespace.usage(file.inode());
     if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
       throw new ErrorCodeException(ErrorCode.ENOSPC);
     }

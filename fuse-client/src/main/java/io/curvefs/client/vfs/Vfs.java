@@ -8,8 +8,10 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.FileSystemUsage;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -343,7 +345,7 @@ public final class Vfs {
     if (access != OpenMode.READ) {
       options.requireWritable();
     }
-    NamespaceClient.OpenedInode opened =
+    OpenedInode opened =
         access == OpenMode.READ ? namespace.openCached(inode) : namespace.open(inode);
     if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
       namespace.close(inode);
@@ -385,7 +387,7 @@ public final class Vfs {
         namespace.mutator().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
     long handle =
-        files.add(new NamespaceClient.OpenedInode(attributes, empty, LeaseClock.nanos()), owner);
+        files.add(new OpenedInode(attributes, empty, LeaseClock.nanos()), owner);
     kernelCache.recordAttributes(attributes);
     kernelCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);
@@ -484,7 +486,7 @@ public final class Vfs {
   }
 
   private long openImplicitly(InodeId inode) throws ErrorCodeException {
-    NamespaceClient.OpenedInode opened;
+    OpenedInode opened;
     try {
       opened = namespace.openCached(inode);
     } catch (ErrorCodeException e) {
@@ -637,7 +639,7 @@ public final class Vfs {
   }
 
   /** Returns the usage and capacity that apply to a file, or to files created in a directory. */
-  public MetaClient.FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
+  public FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
     return quotas.effectiveUsage(inode, namespace.usage(inode));
   }
 

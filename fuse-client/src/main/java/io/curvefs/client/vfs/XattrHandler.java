@@ -77,7 +77,7 @@ public final class XattrHandler {
     if (!isStored(name)) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
-    return namespace.meta().xattr(inode, name);
+    return namespace.meta().reads().xattr(inode, name);
   }
 
   /**
@@ -86,7 +86,7 @@ public final class XattrHandler {
    */
   public List<ByteString> list(CallerCredentials caller, InodeId inode) throws ErrorCodeException {
     return Stream.concat(
-            namespace.meta().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
+            namespace.meta().reads().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> !name.startsWith(TRUSTED) || caller.uid() == 0)
         .toList();
   }

@@ -57,9 +57,9 @@ final class CacheFixture {
   }
 
   /** Wraps a reply to a request that is sent now. It is leased if there is a lease. */
-  MetaClient.ReadResponse response(ReadReply.Builder reply) {
+  ReadResponse response(ReadReply.Builder reply) {
     MetadataReadLeaseTracker.LeaseStamp stamp = leases.stamp(GROUP);
-    return new MetaClient.ReadResponse(reply.setLease(stamp.lease()).build(), stamp, Set.of());
+    return new ReadResponse(reply.setLease(stamp.lease()).build(), stamp, Set.of());
   }
 
   static Dentry dentry(long child) {
@@ -96,12 +96,9 @@ final class CacheFixture {
   }
 
   /** Caches a page that is not the last. */
-  void putPage(
-      InodeId directory,
-      List<DirectoryEntry> entries,
-      MetadataCache.@Nullable ListingState listing) {
+  void putPage(InodeId directory, List<DirectoryEntry> entries, @Nullable ListingState listing) {
     try (DirectoryRead read = names.beginLookup(directory)) {
-      MetaClient.ReadResponse page = response(ReadReply.newBuilder().addAllEntries(entries));
+      ReadResponse page = response(ReadReply.newBuilder().addAllEntries(entries));
       cache.putPage(read, page, listing, false, cache.currentSequence());
     }
   }

@@ -48,7 +48,7 @@ class DeletedFileSystemTest {
       }
       try (MetaClient anew =
           cluster.connect("train", MetaOptions.DEFAULTS, new SimpleMeterRegistry())) {
-        assertThat(anew.xattrNames(InodeId.ROOT)).isEmpty();
+        assertThat(anew.reads().xattrNames(InodeId.ROOT)).isEmpty();
       }
     }
   }

@@ -49,11 +49,11 @@ class DirectoryListingCacheTest {
       }
       page.setEnd(page.getEntriesCount() < max);
       fixture.cache.putPage(
-          read, new MetaClient.ReadResponse(page.build(), question, Set.of()), null, true, 0);
+          read, new ReadResponse(page.build(), question, Set.of()), null, true, 0);
     }
   }
 
-  private NamespaceClient.@Nullable DirectoryPage page(ByteString after) {
+  private @Nullable DirectoryPage page(ByteString after) {
     return names.page(DIRECTORY, after, VERSION);
   }
 
@@ -67,7 +67,7 @@ class DirectoryListingCacheTest {
   }
 
   private boolean isAbsent(ByteString name) {
-    MetadataCache.LookupResult found = names.find(DIRECTORY, name);
+    LookupResult found = names.find(DIRECTORY, name);
     return found != null && found.child() == null;
   }
 
@@ -147,7 +147,7 @@ class DirectoryListingCacheTest {
     fixture.change(DIRECTORY, name(70), 0);
     fixture.change(DIRECTORY, name(200), FILE);
 
-    NamespaceClient.DirectoryPage page = page(name(49));
+    DirectoryPage page = page(name(49));
     assertThat(page).isNotNull();
     assertThat(page.last()).isTrue();
     assertThat(page.entries()).hasSize(50).last().extracting("name").isEqualTo(name(200));

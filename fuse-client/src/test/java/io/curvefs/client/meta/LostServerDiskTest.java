@@ -45,7 +45,7 @@ class LostServerDiskTest {
       cluster.start(COMPLETE);
       replaced.join();
       try (MetaClient client = cluster.connect("train")) {
-        assertThat(client.xattrNames(InodeId.ROOT)).hasSize(2);
+        assertThat(client.reads().xattrNames(InodeId.ROOT)).hasSize(2);
       }
     }
   }
@@ -66,7 +66,7 @@ class LostServerDiskTest {
       TimeUnit.SECONDS.sleep(3); // several elections
       cluster.start(COMPLETE);
       try (MetaClient client = cluster.connect("train")) {
-        assertThat(client.xattrNames(InodeId.ROOT)).hasSize(1);
+        assertThat(client.reads().xattrNames(InodeId.ROOT)).hasSize(1);
       }
       cluster.awaitGroups();
     }

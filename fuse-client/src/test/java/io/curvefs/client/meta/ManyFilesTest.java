@@ -65,7 +65,7 @@ class ManyFilesTest {
     for (int i = 0; i < 50; i++) {
       files.add(file(InodeId.ROOT, "f" + i, i));
     }
-    mount.meta.reportOpensNow(); // what is known to be closed goes with its name
+    mount.meta.opens().reportNow(); // what is known to be closed goes with its name
     mount.vfs.unlink(InodeId.ROOT, ByteString.copyFromUtf8("f7"));
     double before = mount.requests("GET_FILES");
 

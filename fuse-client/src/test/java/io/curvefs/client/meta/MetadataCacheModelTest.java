@@ -128,10 +128,8 @@ class MetadataCacheModelTest {
     return Inode.newBuilder().setId(id).setVersion(versions.getOrDefault(id, 0L)).build();
   }
 
-  private MetaClient.ReadResponse respond(ReadReply.Builder reply) {
-    return random.nextInt(10) == 0
-        ? MetaClient.ReadResponse.unleased(reply.build())
-        : fixture.response(reply);
+  private ReadResponse respond(ReadReply.Builder reply) {
+    return random.nextInt(10) == 0 ? ReadResponse.unleased(reply.build()) : fixture.response(reply);
   }
 
   private void lookUp(InodeId directory, String name) {
@@ -143,7 +141,7 @@ class MetadataCacheModelTest {
       reply.setDentry(CacheFixture.dentry(child)).addInodes(inode(child)).setChunksKnown(1);
       reply.addAllChunks(CacheFixture.chunks(versions.get(child), 1).getChunksList());
     }
-    MetaClient.ReadResponse response = respond(reply);
+    ReadResponse response = respond(reply);
     inFlight.add(
         () -> {
           cache.putLookup(read, bytes(name), response, sequence, 0);
@@ -161,7 +159,7 @@ class MetadataCacheModelTest {
     List<String> page = rest.keySet().stream().limit(2 + random.nextInt(NAMES)).toList();
     ReadReply.Builder reply = ReadReply.newBuilder().setEnd(page.size() == rest.size());
     page.forEach(name -> reply.addEntries(CacheFixture.entry(bytes(name), inode(rest.get(name)))));
-    MetaClient.ReadResponse response = respond(reply);
+    ReadResponse response = respond(reply);
     inFlight.add(
         () -> {
           cache.putPage(read, response, cache.newListing(), true, sequence);
@@ -234,7 +232,7 @@ class MetadataCacheModelTest {
   private void check(InodeId directory) {
     NavigableMap<String, Long> entries = directories.get(directory);
     for (int i = 0; i < NAMES; i++) {
-      MetadataCache.LookupResult found = fixture.names.find(directory, bytes("n" + i));
+      LookupResult found = fixture.names.find(directory, bytes("n" + i));
       Long child = entries.get("n" + i);
       if (found != null && found.isLeased()) {
         assertThat(found.child()).isEqualTo(child == null ? null : new InodeId(child));
@@ -244,7 +242,7 @@ class MetadataCacheModelTest {
         checkFile(new InodeId(child));
       }
     }
-    NamespaceClient.DirectoryPage page = fixture.names.page(directory, ByteString.EMPTY, 0);
+    DirectoryPage page = fixture.names.page(directory, ByteString.EMPTY, 0);
     if (page != null) {
       List<DirectoryEntry> expected = new ArrayList<>();
       entries.forEach(
@@ -265,7 +263,7 @@ class MetadataCacheModelTest {
     if (attributes != null) {
       assertThat(attributes.version()).isEqualTo(version);
     }
-    NamespaceClient.OpenedInode opened = cache.open(file);
+    OpenedInode opened = cache.open(file);
     if (opened != null) {
       assertThat(opened.attributes().version()).isEqualTo(version);
       assertThat(opened.chunks()).isEqualTo(CacheFixture.chunks(version, 1));

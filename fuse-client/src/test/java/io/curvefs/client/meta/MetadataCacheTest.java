@@ -23,9 +23,8 @@ class MetadataCacheTest {
   private final MetadataCache cache = fixture.cache;
   private final DirectoryListingCache names = fixture.names;
 
-  private void put(Attributes attributes, MetadataCache.ListingState listing) {
-    cache.putFetched(
-        new MetaClient.FetchedAttributes(attributes, null), listing, cache.currentSequence());
+  private void put(Attributes attributes, ListingState listing) {
+    cache.putFetched(new FetchedAttributes(attributes, null), listing, cache.currentSequence());
   }
 
   private static DirectoryEntry entry(ByteString name, long id) {
@@ -143,7 +142,7 @@ class MetadataCacheTest {
 
   @Test
   void the_stats_that_follow_a_listing_without_a_pause_use_it_however_long_they_take() {
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     for (long id = 2; id < 1000; id++) {
       put(attributes(id, 1), listing);
     }
@@ -159,7 +158,7 @@ class MetadataCacheTest {
     for (long id = 1_000_000; cache.hasRoom(); id++) {
       fixture.change(DIR, ByteString.copyFromUtf8(id + "x".repeat(240)), id);
     }
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     for (long id = 2; id < listed; id++) {
       fixture.putPage(DIR, List.of(entry(name(id), id)), listing);
     }
@@ -177,7 +176,7 @@ class MetadataCacheTest {
 
   @Test
   void an_entry_of_a_listing_is_used_beyond_its_time_only_once() {
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     put(attributes(5, 1), listing);
     put(attributes(6, 1), listing);
     fixture.now += 90;
@@ -189,7 +188,7 @@ class MetadataCacheTest {
 
   @Test
   void who_looks_up_a_name_that_was_handed_out_a_moment_ago_follows_its_listing_once() {
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     fixture.putPage(DIR, List.of(entry(NAME, 5)), listing);
     assertThat(cache.slowListingOf(DIR, NAME)).as("it is known").isNull();
     fixture.now += 150;
@@ -204,7 +203,7 @@ class MetadataCacheTest {
 
   @Test
   void what_a_listing_has_brought_stays_to_be_used_when_it_is_handed_out() {
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     put(attributes(5, 1), listing);
     fixture.now += 60;
     assertThat(cache.peekAttributes(new InodeId(5))).isNotNull();
@@ -218,7 +217,7 @@ class MetadataCacheTest {
   void attributes_that_a_listing_has_not_brought_are_asked_for_page_by_page_and_once() {
     List<InodeId> first = List.of(new InodeId(1), new InodeId(2));
     List<InodeId> second = List.of(new InodeId(3), new InodeId(4));
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     listing.addMissing(first);
     listing.addMissing(second);
     assertThat(listing.takeBatchWith(new InodeId(3))).isEqualTo(second);
@@ -228,7 +227,7 @@ class MetadataCacheTest {
 
   @Test
   void after_a_pause_a_listing_counts_no_more() {
-    MetadataCache.ListingState listing = cache.newListing();
+    ListingState listing = cache.newListing();
     put(attributes(5, 1), listing);
     fixture.now += 101;
     assertThat(cache.attributes(new InodeId(5))).isNull();

@@ -91,7 +91,7 @@ public final class ImportedDataset implements AutoCloseable {
 
   /** Replaces a file by the import of another version, as a refresh does. */
   public InodeId replace(InodeId file, MemoryObject object) throws IOException {
-    Inode old = importer.meta.chunks(file, 0, 1).getInodes(0);
+    Inode old = importer.meta.reads().chunks(file, 0, 1).getInodes(0);
     return importer
         .namespace
         .batches()

@@ -284,10 +284,10 @@ class CloneJobTest {
         .containsEntry(CloneCounts.BYTES, large.getInode().getLength());
 
     InodeId copy = child(child(InodeId.ROOT, "dst"), "large");
-    assertThat(other.meta.chunks(copy, 0, 64).getChunksList())
+    assertThat(other.meta.reads().chunks(copy, 0, 64).getChunksList())
         .hasSize(2)
-        .isEqualTo(other.meta.chunks(original, 0, 64).getChunksList());
-    assertThat(other.meta.xattr(copy, name("user.2")).size()).isEqualTo(60_000);
+        .isEqualTo(other.meta.reads().chunks(original, 0, 64).getChunksList());
+    assertThat(other.meta.reads().xattr(copy, name("user.2")).size()).isEqualTo(60_000);
     Attributes attributes = other.namespace.freshAttributes(copy);
     assertThat(attributes.mode()).isEqualTo(04755);
     assertThat(attributes.mtimeSeconds()).isZero();
@@ -300,7 +300,7 @@ class CloneJobTest {
     fill(source, 3);
     InodeId compacted = child(source, "f0001");
     List<Extent> before =
-        other.meta.chunks(compacted, 0, 1).getChunks(0).getChunk().getExtentsList();
+        other.meta.reads().chunks(compacted, 0, 1).getChunks(0).getChunk().getExtentsList();
     SessionId session = other.meta.session();
     Extent after = before.get(0).toBuilder().setSlice(((long) session.value() << 32) + 99).build();
 
@@ -407,7 +407,7 @@ class CloneJobTest {
         .containsExactlyInAnyOrder("secret", "closed", "device");
     InodeId copy = child(InodeId.ROOT, "dst");
     assertThat(describe(copy)).containsOnlyKeys("", "/open", "/closed");
-    assertThat(other.meta.xattrNames(child(copy, "open"))).isEmpty();
+    assertThat(other.meta.reads().xattrNames(child(copy, "open"))).isEmpty();
     assertThat(other.namespace.freshAttributes(child(copy, "open")).uid()).isEqualTo(USER.uid());
   }
 

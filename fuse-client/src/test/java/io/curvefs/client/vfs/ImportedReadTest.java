@@ -228,7 +228,7 @@ class ImportedReadTest extends OnLocalMount {
       SliceUpload copy =
           other.data.sliceUploader().upload(new ByteArrayInputStream(object.bytes()), 1000);
       copy.stored().join();
-      List<Extent> before = other.meta.chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList();
+      List<Extent> before = other.meta.reads().chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList();
       other.namespace.compact(
           ReplaceExtents.newBuilder()
               .setInode(file.value())

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
@@ -25,7 +26,7 @@ abstract class OnLocalMount {
   static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
 
   /** Entries of a directory that is listed in several requests. */
-  static final int PAGES_AND_MORE = MetaClient.LIST_PAGE + 200;
+  static final int PAGES_AND_MORE = MetadataReader.LIST_PAGE + 200;
 
   static LocalCluster cluster;
   static int number;

@@ -225,9 +225,9 @@ class OpenCacheVfsTest {
   /** A file that the metaserver knows to be open nowhere, and the mount can open without asking. */
   private InodeId knownAndClosed(String content) throws IOException {
     InodeId inode = write(other, root, content);
-    other.meta.reportOpensNow();
+    other.meta.opens().reportNow();
     read(mount, inode);
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     return inode;
   }
 
@@ -247,7 +247,7 @@ class OpenCacheVfsTest {
   void a_file_removed_elsewhere_stays_readable_once_the_open_was_told() throws IOException {
     InodeId inode = knownAndClosed("one");
     long handle = mount.vfs.open(inode, Vfs.OpenMode.READ).handle();
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
 
     other.vfs.unlink(root, NAME);
     assertThat(read(mount, handle)).isEqualTo("one");

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
@@ -57,7 +58,7 @@ class OpenDirectoriesTest extends OnLocalMount {
 
     assertThat(names).hasSize(count + 2).doesNotHaveDuplicates();
     assertThat(mount.requests("LIST_DIRECTORY") - before)
-        .isEqualTo(Math.ceil(count / (double) MetaClient.LIST_PAGE));
+        .isEqualTo(Math.ceil(count / (double) MetadataReader.LIST_PAGE));
     for (ByteString entry : names.subList(2, names.size())) {
       Attributes attributes = vfs.attributes(vfs.lookup(root, entry));
       assertThat(attributes.mode()).isEqualTo(0644);
@@ -161,7 +162,7 @@ class OpenDirectoriesTest extends OnLocalMount {
 
     assertThat(names).hasSize(PAGES_AND_MORE).doesNotHaveDuplicates();
     assertThat(mount.requests("LIST_DIRECTORY") - before)
-        .isEqualTo(Math.ceil(PAGES_AND_MORE / (double) MetaClient.LIST_PAGE));
+        .isEqualTo(Math.ceil(PAGES_AND_MORE / (double) MetadataReader.LIST_PAGE));
     assertThat(list(handle, 0, 10)).as("after rewinddir").hasSize(2);
     vfs.directories().release(handle);
   }

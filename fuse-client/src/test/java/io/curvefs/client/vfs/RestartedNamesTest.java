@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.testing.Crowd;
@@ -90,7 +91,7 @@ class RestartedNamesTest extends OnLocalMount {
 
     // Rewound, and then an offset in an earlier page
     Map<String, Long> again = list(handle, 0, PAGES_AND_MORE);
-    assertThat(again).hasSizeGreaterThan(MetaClient.LIST_PAGE).doesNotContainKey(numbered(0));
+    assertThat(again).hasSizeGreaterThan(MetadataReader.LIST_PAGE).doesNotContainKey(numbered(0));
     list(handle, again.get(numbered(PAGES_AND_MORE - 2)), 1);
     vfs.unlink(root, name(numbered(5)));
     restart(vfs.state().afterUpgrade());

@@ -297,7 +297,7 @@ class SessionExpiryTest {
     long theirs = other.vfs.createOpen(CALLER, ROOT, name("file"), 0644).handle();
     InodeId file = other.vfs.inodeOf(theirs);
     other.vfs.release(theirs);
-    other.meta.reportOpensNow();
+    other.meta.opens().reportNow();
     long handle =
         expiring(
             request -> request instanceof ReadRequest read && read.hasOpen(),

@@ -322,7 +322,7 @@ class SessionResumeTest {
     assertThat(find(ROOT, "first")).isEqualTo(second);
     assertThat(other.namespace.freshAttributes(second).nlink()).isEqualTo(1);
     assertThat(refusal(() -> find(ROOT, "dir"))).isEqualTo(ErrorCode.ENOENT);
-    assertThat(other.meta.xattrNames(second)).isEmpty();
+    assertThat(other.meta.reads().xattrNames(second)).isEmpty();
   }
 
   @ParameterizedTest
@@ -417,18 +417,18 @@ class SessionResumeTest {
     InodeId file = other.vfs.inodeOf(written);
     other.vfs.write(written, 0, random(1, 1000));
     other.vfs.release(written);
-    other.meta.reportOpensNow();
+    other.meta.opens().reportNow();
     long handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
     mount.vfs.unlink(ROOT, name("file"));
 
     restart(sessionExpires);
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
 
     ByteBuffer content = ByteBuffer.allocate(2000);
     mount.vfs.read(handle, 0, content);
     assertThat(content.flip()).isEqualTo(random(1, 1000));
     mount.vfs.release(handle);
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     cluster.inHaste(
         () ->
             awaitThat(
@@ -449,7 +449,7 @@ class SessionResumeTest {
           mount.vfs.release(mount.vfs.open(file, Vfs.OpenMode.READ).handle());
           return mount.requests("OPEN") == opens;
         });
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     long handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
     kill();
     FutureTask<Boolean> removal =

@@ -82,7 +82,7 @@ class VfsTest extends OnLocalMount {
 
     assertThat(mount.objects.metrics().snapshot().puts() - puts).isEqualTo(16);
     InodeId inode = vfs.lookup(root, name("big"));
-    assertThat(mount.meta.chunks(inode, 0, 1).getChunks(0).getChunk().getExtentsCount())
+    assertThat(mount.meta.reads().chunks(inode, 0, 1).getChunks(0).getChunk().getExtentsCount())
         .isEqualTo(1);
     mount.dropCaches();
     for (int i = 0; i < 64 * 8; i += 37) {
@@ -209,7 +209,7 @@ class VfsTest extends OnLocalMount {
     assertThat(dst.flip()).isEqualTo(random(3, 100_000));
     assertThat(vfs.attributes(inode).nlink()).isZero();
     vfs.release(opened.handle());
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     while (refusal(
             () -> {
               mount.dropCaches();

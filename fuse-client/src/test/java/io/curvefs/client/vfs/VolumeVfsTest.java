@@ -367,7 +367,7 @@ class VolumeVfsTest {
   }
 
   private List<Integer> volumesOf(InodeId inode) throws IOException {
-    return mount.meta.chunks(inode, 0, 1).getChunksList().stream()
+    return mount.meta.reads().chunks(inode, 0, 1).getChunksList().stream()
         .flatMap(chunk -> chunk.getChunk().getBlocksList().stream())
         .map(extent -> (int) (extent.getAddress() >>> 48))
         .distinct()

@@ -235,7 +235,7 @@ class WritebackRecoveryTest extends WritebackFixture {
   }
 
   private Set<Long> slices(InodeId file) throws IOException {
-    return other.meta.chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList().stream()
+    return other.meta.reads().chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList().stream()
         .map(Extent::getSlice)
         .collect(Collectors.toSet());
   }
@@ -248,7 +248,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     awaitUploaded();
     objects.hold(Operation.PUT);
     overwrite(file, 0, random(2, 1000));
-    long writer = other.meta.chunks(file, 0, 1).getInodes(0).getJournalMarks(0).getWriter();
+    long writer = other.meta.reads().chunks(file, 0, 1).getInodes(0).getJournalMarks(0).getWriter();
     other.namespace.commit( // as the one on its way will say; its bytes would tell it from that
         CommitExtents.newBuilder()
             .setInode(file.value())

@@ -155,7 +155,7 @@ class WritebackVfsTest extends WritebackFixture {
   void a_file_that_was_removed_meanwhile_takes_nothing_and_leaves_no_object() throws Exception {
     shut();
     InodeId file = write("file", random(1, 5_000_000));
-    mount.meta.reportOpensNow(); // that it is closed
+    mount.meta.opens().reportNow(); // that it is closed
     other.vfs.unlink(other.vfs.root(), name("file"));
     awaitUploaded();
     assertThat(staged().files()).isZero();

@@ -47,7 +47,7 @@ record FileFragmentation(long blocks, long pieces, List<Integer> fragmented, lon
       file.getChunksList().forEach(sum::add);
       long chunks = ChunkLayout.chunkCount(file.getInode().getLength());
       for (int next = file.getChunksKnown(); next < chunks; next += CHUNKS_PER_REQUEST) {
-        ReadReply more = namespace.meta().chunks(inode, next, CHUNKS_PER_REQUEST);
+        ReadReply more = namespace.meta().reads().chunks(inode, next, CHUNKS_PER_REQUEST);
         more.getChunksList().forEach(sum::add);
       }
       layouts.put(inode, sum.layout());

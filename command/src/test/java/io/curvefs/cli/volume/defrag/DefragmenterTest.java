@@ -134,13 +134,13 @@ class DefragmenterTest {
     vfs.release(one.handle());
     vfs.release(two.handle());
     vfs.unlink(directory, name(file + ".other"));
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     assertThat(extents(inode)).as("pieces of the first chunk").isGreaterThan(pieces / 2);
     return inode;
   }
 
   private List<BlockExtent> chunk(InodeId inode, int index) throws IOException {
-    return mount.meta.chunks(inode, index, 1).getChunksList().stream()
+    return mount.meta.reads().chunks(inode, index, 1).getChunksList().stream()
         .flatMap(chunk -> chunk.getChunk().getBlocksList().stream())
         .toList();
   }
@@ -165,7 +165,7 @@ class DefragmenterTest {
     vfs.write(handle, offset, ByteBuffer.wrap(content));
     vfs.flush(handle);
     vfs.release(handle);
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
   }
 
   private void assertContent(InodeId inode, byte[] expected) throws IOException {
@@ -351,7 +351,7 @@ class DefragmenterTest {
     vfs.flush(handle);
     System.arraycopy(new byte[] {1, 2, 3}, 0, content, 10, 3);
     vfs.release(handle);
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     assertThat(defragment().fragmentedFiles()).isZero();
     assertContent(inode, content);
   }
@@ -428,7 +428,7 @@ class DefragmenterTest {
       vfs.flush(file.handle());
     }
     vfs.release(file.handle());
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     assertThat(chunk(inode, 1)).as("pieces of the second chunk").hasSizeGreaterThan(1);
     double entries = entriesAfterRemount();
     FragmentationTotals after = defragment();
@@ -466,7 +466,7 @@ class DefragmenterTest {
     for (int i = 10; i < 20; i += 2) {
       vfs.unlink(root, name(fillers.get(i)));
     }
-    mount.meta.reportOpensNow();
+    mount.meta.opens().reportNow();
     while (used() > used - 5 * MIB / 4096) {
       Thread.sleep(20); // the timeout bounds it
     }

@@ -91,7 +91,7 @@ public final class FileBlockLister {
    * @throws ErrorCodeException ENOENT if the file no longer exists
    */
   public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws ErrorCodeException {
-    ReadReply reply = namespace.meta().chunks(inode, chunk, CHUNKS_PER_REQUEST);
+    ReadReply reply = namespace.meta().reads().chunks(inode, chunk, CHUNKS_PER_REQUEST);
     int endChunk = chunk + CHUNKS_PER_REQUEST;
     return part(reply.getInodes(0), reply.getChunksList(), chunk, endChunk, filter);
   }

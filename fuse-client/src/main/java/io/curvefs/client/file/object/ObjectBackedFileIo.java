@@ -9,7 +9,7 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
@@ -71,7 +71,7 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
-  public void opened(NamespaceClient.OpenedInode opened) {
+  public void opened(OpenedInode opened) {
     int born = opened.attributes().generation();
     if (chunks.born() >= 0 && chunks.born() < born) {
       // the metadata was restored from a backup, and the inode ID was reused for a new file

@@ -11,6 +11,7 @@ import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
 import io.curvefs.client.file.volume.VolumeReadAheadCache.ReadSource;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -56,7 +57,7 @@ final class VolumeFile implements FileIo {
   }
 
   @Override
-  public void opened(NamespaceClient.OpenedInode opened) {
+  public void opened(OpenedInode opened) {
     committed.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
   }
 

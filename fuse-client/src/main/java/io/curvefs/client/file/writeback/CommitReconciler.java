@@ -47,7 +47,7 @@ final class CommitReconciler {
    */
   static CommitOutcome of(NamespaceClient namespace, InodeId inode, List<PendingBlock> blocks)
       throws ErrorCodeException {
-    CommitOutcome outcome = of(blocks, chunk -> namespace.meta().chunks(inode, chunk, 1));
+    CommitOutcome outcome = of(blocks, chunk -> namespace.meta().reads().chunks(inode, chunk, 1));
     // Always refresh: the file may be gone, and its length has changed if any block is committed.
     namespace.freshAttributes(inode);
     return outcome;

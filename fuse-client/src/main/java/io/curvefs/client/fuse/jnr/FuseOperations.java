@@ -5,6 +5,7 @@ import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.FileSystemUsage;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
@@ -315,7 +316,7 @@ final class FuseOperations {
   }
 
   private void statfs(long request, long inode) throws IOException {
-    MetaClient.FileSystemUsage usage = vfs.usage(requests.inode(inode));
+    FileSystemUsage usage = vfs.usage(requests.inode(inode));
     long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
     long files = usage.inodesMax() == 0 ? TOTAL_FILES : usage.inodesMax();
     replies.usage(request, total, usage.bytes(), files, usage.inodes());

@@ -8,7 +8,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.runtime.time.WallClock;
@@ -117,7 +117,7 @@ final class VolumeFixture implements AutoCloseable {
             .addAllChunks(meta.chunks(INODE, 0, 4).getChunksList())
             .setChunksKnown(4)
             .build();
-    opened.opened(new NamespaceClient.OpenedInode(meta.attributes(INODE), chunks, nanos.get()));
+    opened.opened(new OpenedInode(meta.attributes(INODE), chunks, nanos.get()));
     meta.takeRequests();
     return opened;
   }

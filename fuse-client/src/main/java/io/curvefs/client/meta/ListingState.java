@@ -1,0 +1,56 @@
+package io.curvefs.client.meta;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import java.lang.ref.SoftReference;
+import java.util.ArrayList;
+import java.util.List;
+
+/** A directory listing whose entries are being accessed in order. */
+public final class ListingState {
+  private static final int PAGES_MAX = 1024;
+
+  /** Whether each result may be used once after its timeout. */
+  final boolean allowsLateUse;
+
+  /** Identifies the listing in cached values; 1 or more. */
+  final int id;
+
+  /** See {@link CacheExpiry#now}. */
+  volatile long lastUse;
+
+  /**
+   * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
+   * needed. Softly referenced, because they can also be fetched individually.
+   */
+  @GuardedBy("this")
+  private final List<SoftReference<List<InodeId>>> remoteInodes = new ArrayList<>();
+
+  ListingState(int id, boolean allowsLateUse) {
+    this.id = id;
+    this.allowsLateUse = allowsLateUse;
+  }
+
+  /** Records the inodes whose attributes a page did not include. */
+  synchronized void addMissing(List<InodeId> page) {
+    remoteInodes.add(0, new SoftReference<>(page));
+    if (remoteInodes.size() > PAGES_MAX) {
+      remoteInodes.remove(PAGES_MAX);
+    }
+  }
+
+  /**
+   * Removes and returns the inodes to fetch in one batch with the given inode. Empty if there are
+   * none.
+   */
+  synchronized List<InodeId> takeBatchWith(InodeId wanted) {
+    for (SoftReference<List<InodeId>> each : remoteInodes) {
+      List<InodeId> page = each.get();
+      if (page != null && page.contains(wanted)) {
+        remoteInodes.remove(each);
+        return page;
+      }
+    }
+    return List.of();
+  }
+}

@@ -1,0 +1,17 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.id.InodeId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A cached lookup result.
+ *
+ * @param isLeased whether a lease guarantees that it is current
+ * @param mayResolve whether it is leased or within {@link MetaOptions#unleasedNameTimeout};
+ *     otherwise it only tells what the name has recently led to
+ */
+record LookupResult(
+    @Nullable InodeId child,
+    @Nullable ListingState listing,
+    boolean isLeased,
+    boolean mayResolve) {}

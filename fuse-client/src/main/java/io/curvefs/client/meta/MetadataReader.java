@@ -1,0 +1,264 @@
+package io.curvefs.client.meta;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.GetChunks;
+import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetLocks;
+import io.curvefs.proto.GetXattr;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.ListXattrs;
+import io.curvefs.proto.Lookup;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends read requests to the leaders of the Raft groups, and stamps each response with the lease
+ * under which it may be cached. Caches nothing. Thread-safe.
+ */
+public final class MetadataReader {
+  /** The maximum number of entries in one page of a listing. */
+  public static final int LIST_PAGE = 2048;
+
+  private static final int INODES_PER_REQUEST = 1000;
+
+  private final LeaderClient leaders;
+  private final MountRoutingTable routes;
+  private final MetaRequestMetrics requests;
+  private final MetadataReadLeaseTracker leases;
+  private final @Nullable MetadataLeaseRenewer leaseRenewer;
+  private final Duration operationTimeout;
+
+  MetadataReader(
+      LeaderClient leaders,
+      MountRoutingTable routes,
+      MetaRequestMetrics requests,
+      MetadataReadLeaseTracker leases,
+      @Nullable MetadataLeaseRenewer leaseRenewer,
+      Duration operationTimeout) {
+    this.leaders = leaders;
+    this.routes = routes;
+    this.requests = requests;
+    this.leases = leases;
+    this.leaseRenewer = leaseRenewer;
+    this.operationTimeout = operationTimeout;
+  }
+
+  ReadReply read(InodeId where, ReadRequest.Builder request) throws ErrorCodeException {
+    return read(routes.groupOf(where), request, 0);
+  }
+
+  ReadReply read(RaftGroupId group, ReadRequest.Builder request, int session)
+      throws ErrorCodeException {
+    return RpcFutures.await(send(group, request, session));
+  }
+
+  CompletableFuture<ReadReply> send(RaftGroupId group, ReadRequest.Builder request, int session) {
+    return send(group, request, session, deadline());
+  }
+
+  CompletableFuture<ReadReply> send(
+      RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
+    request.setTarget(routes.target(group, session));
+    return requests.send(
+        request.getKindCase(),
+        () -> leaders.call(group, RpcMethod.READ, request.build(), ReadReply.class, deadline));
+  }
+
+  CompletableFuture<ReadResponse> readLeased(
+      RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
+    if (leaseRenewer != null) {
+      leaseRenewer.use(group);
+    }
+    MetadataReadLeaseTracker.LeaseStamp stamp = leases.stamp(group);
+    return send(group, request.setLease(stamp.lease()), session, deadline)
+        .thenApply(
+            reply -> new ReadResponse(reply, stamp, new HashSet<>(reply.getNotLeasedList())));
+  }
+
+  private ReadResponse readLeased(InodeId where, ReadRequest.Builder request)
+      throws ErrorCodeException {
+    return RpcFutures.await(readLeased(routes.groupOf(where), request, 0, deadline()));
+  }
+
+  /**
+   * Looks up a name. The response contains the dentry, and also the inode if it is stored in the
+   * directory's Raft group. If the name does not exist it contains neither; older metaservers fail
+   * with ENOENT instead.
+   *
+   * @param withChunks whether to ask for the first chunks of a file too
+   */
+  ReadResponse lookup(InodeId parent, ByteString name, boolean withChunks)
+      throws ErrorCodeException {
+    return readLeased(
+        parent,
+        ReadRequest.newBuilder()
+            .setLookup(
+                Lookup.newBuilder()
+                    .setParent(parent.value())
+                    .setName(name)
+                    .setMayBeAbsent(true)
+                    .setWithChunks(withChunks)));
+  }
+
+  Map<RaftGroupId, List<Long>> byGroup(Collection<InodeId> ids) throws ErrorCodeException {
+    Map<RaftGroupId, List<Long>> byGroup = new HashMap<>();
+    for (InodeId id : ids) {
+      byGroup.computeIfAbsent(routes.groupOf(id), g -> new ArrayList<>()).add(id.value());
+    }
+    return byGroup;
+  }
+
+  /**
+   * Fetches the attributes of the given inodes, skipping those that do not exist. Sends one request
+   * per Raft group.
+   */
+  List<FetchedAttributes> inodes(Collection<InodeId> ids) throws ErrorCodeException {
+    return inodes(ids, operationTimeout);
+  }
+
+  /** Fetches the attributes of the given inodes with a custom timeout. */
+  List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max) throws ErrorCodeException {
+    Deadline deadline = Deadline.in(max);
+    List<CompletableFuture<ReadResponse>> replies = new ArrayList<>();
+    byGroup(ids)
+        .forEach(
+            (group, all) -> {
+              for (int i = 0; i < all.size(); i += INODES_PER_REQUEST) {
+                List<Long> some = all.subList(i, Math.min(all.size(), i + INODES_PER_REQUEST));
+                replies.add(
+                    readLeased(
+                        group,
+                        ReadRequest.newBuilder()
+                            .setGetInodes(GetInodes.newBuilder().addAllIds(some)),
+                        0,
+                        deadline));
+              }
+            });
+    List<FetchedAttributes> found = new ArrayList<>();
+    for (CompletableFuture<ReadResponse> reply : replies) {
+      ReadResponse response = RpcFutures.await(reply);
+      response.reply().getInodesList().forEach(inode -> found.add(response.fetched(inode)));
+    }
+    return found;
+  }
+
+  /**
+   * Fetches a page of a listing.
+   *
+   * @param max the maximum number of entries, up to {@link #LIST_PAGE}
+   */
+  ReadResponse list(InodeId directory, ByteString after, int max) throws ErrorCodeException {
+    return readLeased(
+        directory,
+        ReadRequest.newBuilder()
+            .setListDirectory(
+                ListDirectory.newBuilder()
+                    .setInode(directory.value())
+                    .setAfter(after)
+                    .setLimit(max)));
+  }
+
+  /**
+   * Fetches chunks of a file.
+   *
+   * @return the chunk rows and the inode as of the same moment
+   */
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
+    return fetchChunks(inode, first, count).reply();
+  }
+
+  ReadResponse fetchChunks(InodeId inode, int first, int count) throws ErrorCodeException {
+    return readLeased(
+        inode,
+        ReadRequest.newBuilder()
+            .setGetChunks(
+                GetChunks.newBuilder().setInode(inode.value()).setFirst(first).setCount(count)));
+  }
+
+  /**
+   * A fetched file with its lease stamp.
+   *
+   * @param leased see {@link ReadResponse#leased}
+   */
+  record FetchedFile(FileChunks file, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {}
+
+  /**
+   * Fetches the given inodes with their first chunks, skipping those that do not exist. Sends one
+   * request per Raft group, or more if there are over 1000 inodes or very many extents. A file is
+   * complete if its length is within {@code chunks_known} chunks.
+   *
+   * @param chunks the number of chunks per file, 1 to 64
+   */
+  List<FetchedFile> files(Collection<InodeId> ids, int chunks) throws ErrorCodeException {
+    List<FetchedFile> found = new ArrayList<>();
+    for (Map.Entry<RaftGroupId, List<Long>> group : byGroup(ids).entrySet()) {
+      List<Long> left = group.getValue();
+      while (!left.isEmpty()) {
+        List<Long> some = left.subList(0, Math.min(left.size(), INODES_PER_REQUEST));
+        GetFiles.Builder get = GetFiles.newBuilder().addAllIds(some).setChunks(chunks);
+        ReadRequest.Builder request = ReadRequest.newBuilder().setGetFiles(get);
+        ReadResponse response =
+            RpcFutures.await(readLeased(group.getKey(), request, 0, deadline()));
+        ReadReply reply = response.reply();
+        for (FileChunks file : reply.getFilesList()) {
+          found.add(new FetchedFile(file, response.leased(new InodeId(file.getInode().getId()))));
+        }
+        if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
+          throw new ErrorCodeException(
+              ErrorCode.EIO,
+              reply.getIdsLookedAt() + " of " + some.size() + " files in the response");
+        }
+        left = left.subList(reply.getIdsLookedAt(), left.size());
+      }
+    }
+    return found;
+  }
+
+  List<FileLock> locksOf(InodeId file) throws ErrorCodeException {
+    GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
+    return read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
+  }
+
+  public ByteString xattr(InodeId inode, ByteString name) throws ErrorCodeException {
+    return read(
+            inode,
+            ReadRequest.newBuilder()
+                .setGetXattr(GetXattr.newBuilder().setInode(inode.value()).setName(name)))
+        .getValue();
+  }
+
+  public List<ByteString> xattrNames(InodeId inode) throws ErrorCodeException {
+    return read(
+            inode,
+            ReadRequest.newBuilder().setListXattrs(ListXattrs.newBuilder().setInode(inode.value())))
+        .getNamesList();
+  }
+
+  Duration operationTimeout() {
+    return operationTimeout;
+  }
+
+  private Deadline deadline() {
+    return Deadline.in(operationTimeout);
+  }
+}
