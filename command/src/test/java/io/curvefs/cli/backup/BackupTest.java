@@ -10,6 +10,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
@@ -174,11 +175,11 @@ class BackupTest {
       for (int i = 0; !enough.get(); i++) {
         ByteString name = ByteString.copyFromUtf8(WRITTEN + i % 20);
         if (i >= 20) {
-          vfs.unlink(parent, name);
+          vfs.entries().unlink(parent, name);
         }
-        Vfs.OpenResult file = vfs.createOpen(root, parent, name, 0644);
-        vfs.write(file.handle(), 0, ByteBuffer.allocate(1 + i % 7 * 10_000));
-        vfs.release(file.handle());
+        OpenResult file = vfs.handles().createOpen(root, parent, name, 0644);
+        vfs.writes().write(file.handle(), 0, ByteBuffer.allocate(1 + i % 7 * 10_000));
+        vfs.handles().release(file.handle());
       }
     } catch (IOException e) {
       throw new CompletionException(e);

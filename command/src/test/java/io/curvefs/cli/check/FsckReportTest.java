@@ -7,7 +7,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.Volume;
@@ -30,11 +30,14 @@ class FsckReportTest {
       cluster.createVolumeFileSystem(NAME, 4, 65);
       Volume volume;
       try (LocalVolumeMount mount = new LocalVolumeMount(cluster, NAME)) {
-        Vfs.OpenResult file =
-            mount.vfs.createOpen(
-                new CallerIdentity(0, 0), mount.vfs.root(), ByteString.copyFromUtf8("f"), 0644);
-        mount.vfs.write(file.handle(), 0, ByteBuffer.allocate(1));
-        mount.vfs.release(file.handle());
+        OpenResult file =
+            mount
+                .vfs
+                .handles()
+                .createOpen(
+                    new CallerIdentity(0, 0), mount.vfs.root(), ByteString.copyFromUtf8("f"), 0644);
+        mount.vfs.writes().write(file.handle(), 0, ByteBuffer.allocate(1));
+        mount.vfs.handles().release(file.handle());
         volume = mount.meta.fileSystem().getVolumeStorage().getVolumes(0);
       }
       cluster.coordinate(

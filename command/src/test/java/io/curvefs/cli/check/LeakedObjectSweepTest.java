@@ -12,7 +12,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
-import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -152,7 +152,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   void objects_of_files_in_the_trash_stay() throws IOException {
     useTrash();
     InodeId file = write(root, "file", random(1, 500));
-    vfs.unlink(root, name("file"));
+    vfs.entries().unlink(root, name("file"));
     mountAnew();
     age();
 
@@ -166,15 +166,15 @@ class LeakedObjectSweepTest extends InspectionFixture {
   void objects_of_a_file_that_is_removed_but_open_stay() throws IOException {
     InodeId file = write(root, "file", random(1, 500));
     mountAnew();
-    long handle = vfs.open(file, Vfs.OpenMode.READ).handle();
-    vfs.unlink(root, name("file"));
+    long handle = vfs.handles().open(file, OpenMode.READ).handle();
+    vfs.entries().unlink(root, name("file"));
     age();
 
     assertThat(delete(reads).count(ObjectDisposition.USED).objects()).isEqualTo(1);
 
     ByteBuffer content = ByteBuffer.allocate(500);
-    vfs.read(handle, 0, content);
-    vfs.release(handle);
+    vfs.reads().read(handle, 0, content);
+    vfs.handles().release(handle);
     assertThat(content.array()).isEqualTo(random(1, 500));
   }
 
@@ -307,9 +307,9 @@ class LeakedObjectSweepTest extends InspectionFixture {
     LossySegments segments = new LossySegments();
     LocalMount staging = withJournal(segments, new AtomicBoolean());
     SessionId session = staging.meta.session();
-    long handle = staging.vfs.createOpen(CALLER, root, name("staged"), 0644).handle();
-    staging.vfs.writeFully(handle, 0, ByteBuffer.wrap(content));
-    staging.vfs.flush(handle);
+    long handle = staging.vfs.handles().createOpen(CALLER, root, name("staged"), 0644).handle();
+    staging.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(content));
+    staging.vfs.writes().flush(handle);
     awaitThat(() -> stored().stream().anyMatch(key -> ObjectKeys.parseBlock(key).isPresent()));
     LossySegments left = segments.copy();
     staging.crash();
@@ -332,7 +332,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
     try (LocalMount back = withJournal(left, isDrained)) {
       isDrained.set(back.data.backlog().awaitUploaded(Duration.ofMinutes(1)));
     }
-    assertThat(read(vfs.lookup(root, name("staged")))).isEqualTo(content);
+    assertThat(read(vfs.paths().child(root, name("staged")))).isEqualTo(content);
     assertThat(delete(reads).count(ObjectDisposition.USED).objects()).isEqualTo(1);
   }
 
@@ -418,7 +418,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
         overwrite(file, 500L * i, news);
         System.arraycopy(news, 0, content, 500 * i, news.length);
         write(root, "passing", news);
-        vfs.unlink(root, name("passing"));
+        vfs.entries().unlink(root, name("passing"));
         if (i == 40) {
           awaitThat(() -> keysOf(file).size() < 32);
         } else if (i > 40 && i % 5 == 0) {

@@ -45,7 +45,7 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
         .contains("3 files need 4 objects", "is consistent");
     String missing = keysOf(large).get(1);
     String cut = keysOf(removed).get(0);
-    vfs.unlink(deep, name("removed"));
+    vfs.entries().unlink(deep, name("removed"));
     Files.delete(fileOf(missing));
     Files.write(fileOf(cut), new byte[120]);
 
@@ -150,7 +150,7 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
                     write(first, "late", random(2, 900));
                     write(first, "passing", random(3, 900));
                   } else if (scansChunks(request) && step.compareAndSet(1, 2)) {
-                    vfs.unlink(first, name("listed"));
+                    vfs.entries().unlink(first, name("listed"));
                     removeForGood(first, "passing");
                   }
                 }));

@@ -132,7 +132,8 @@ class TreeChunkCompactorTest extends InspectionFixture {
         compactWhile(
             file,
             () ->
-                vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(2000))
+                vfs.attributes()
+                        .set(SetAttributes.newBuilder().setInode(file.value()).setLength(2000))
                         .length()
                     == 2000);
 

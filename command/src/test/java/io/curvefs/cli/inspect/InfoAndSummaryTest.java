@@ -70,8 +70,8 @@ class InfoAndSummaryTest extends InspectionFixture {
     useTrash();
     InodeId gone = directory(directory(root, "a"), "gone");
     InodeId file = write(gone, "odd\nname", random(1, 10));
-    vfs.unlink(gone, name("odd\nname"));
-    vfs.removeDirectory(vfs.lookup(root, name("a")), name("gone"));
+    vfs.entries().unlink(gone, name("odd\nname"));
+    vfs.entries().removeDirectory(vfs.paths().child(root, name("a")), name("gone"));
 
     assertThat(curvefs("info", fileSystem, file).out())
         .contains("/a/gone/odd\\nname (in the trash)");
@@ -88,7 +88,7 @@ class InfoAndSummaryTest extends InspectionFixture {
     InodeId linked = write(directory(inner, "innermost"), "file", random(1, 1000));
     mount.namespace.mutator().link(linked, inner, name("link"));
     overwrite(write(large, "sparse", new byte[0]), 50_000, random(1, 10));
-    vfs.symlink(CALLER, large, name("symlink"), name("somewhere"));
+    vfs.entries().symlink(CALLER, large, name("symlink"), name("somewhere"));
 
     JsonNode all = curvefs("summary", fileSystem, "--depth", 2, "--json").json();
     assertThat(
@@ -123,10 +123,10 @@ class InfoAndSummaryTest extends InspectionFixture {
     cluster.createVolumeFileSystem(volumes, 20, 256);
     byte[] content = random(1, 8192);
     try (LocalVolumeMount other = new LocalVolumeMount(cluster, volumes)) {
-      long handle = other.vfs.createOpen(CALLER, root, name("file"), 0644).handle();
-      other.vfs.writeFully(handle, 0, ByteBuffer.wrap(content));
-      other.vfs.flush(handle);
-      other.vfs.release(handle);
+      long handle = other.vfs.handles().createOpen(CALLER, root, name("file"), 0644).handle();
+      other.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(content));
+      other.vfs.writes().flush(handle);
+      other.vfs.handles().release(handle);
     }
 
     JsonNode piece = curvefs("info", volumes, "/file", "--json").json().at("/pieces/0");

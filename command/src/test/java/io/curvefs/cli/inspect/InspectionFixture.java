@@ -9,6 +9,7 @@ import io.curvefs.client.cli.Curvefs;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -236,7 +237,7 @@ public abstract class InspectionFixture {
   }
 
   protected InodeId directory(InodeId parent, String name) throws IOException {
-    return vfs.make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
+    return vfs.entries().make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
   }
 
   /** New directories are born anywhere. */
@@ -250,51 +251,51 @@ public abstract class InspectionFixture {
   }
 
   protected InodeId write(InodeId parent, String name, byte[] content) throws IOException {
-    long handle = vfs.createOpen(CALLER, parent, name(name), 0644).handle();
-    InodeId file = vfs.inodeOf(handle);
-    vfs.writeFully(handle, 0, ByteBuffer.wrap(content));
-    vfs.flush(handle);
-    vfs.release(handle);
+    long handle = vfs.handles().createOpen(CALLER, parent, name(name), 0644).handle();
+    InodeId file = vfs.handles().inodeOf(handle);
+    vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(content));
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
     return file;
   }
 
   protected void overwrite(InodeId file, long offset, byte[] content) throws IOException {
-    long handle = vfs.open(file, Vfs.OpenMode.WRITE).handle();
-    vfs.writeFully(handle, offset, ByteBuffer.wrap(content));
-    vfs.flush(handle);
-    vfs.release(handle);
+    long handle = vfs.handles().open(file, OpenMode.WRITE).handle();
+    vfs.writes().writeFully(handle, offset, ByteBuffer.wrap(content));
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
   }
 
   protected InodeId cloneTo(InodeId original, InodeId parent, String name) throws IOException {
-    long from = vfs.open(original, Vfs.OpenMode.READ).handle();
-    long to = vfs.createOpen(CALLER, parent, name(name), 0644).handle();
-    InodeId copy = vfs.inodeOf(to);
+    long from = vfs.handles().open(original, OpenMode.READ).handle();
+    long to = vfs.handles().createOpen(CALLER, parent, name(name), 0644).handle();
+    InodeId copy = vfs.handles().inodeOf(to);
     assertThat(vfs.clones().copy(from, 0, to, 0, Integer.MAX_VALUE)).isPositive();
-    vfs.release(from);
-    vfs.release(to);
+    vfs.handles().release(from);
+    vfs.handles().release(to);
     return copy;
   }
 
   /** From the bucket. */
   protected byte[] read(InodeId file) throws IOException {
     mount.dropCaches();
-    long handle = vfs.open(file, Vfs.OpenMode.READ).handle();
+    long handle = vfs.handles().open(file, OpenMode.READ).handle();
     try {
-      ByteBuffer all = ByteBuffer.allocate((int) vfs.attributes(file).length());
+      ByteBuffer all = ByteBuffer.allocate((int) vfs.attributes().get(file).length());
       while (all.hasRemaining()) {
-        assertThat(vfs.read(handle, all.position(), all)).isPositive();
+        assertThat(vfs.reads().read(handle, all.position(), all)).isPositive();
       }
       return all.array();
     } finally {
-      vfs.release(handle);
+      vfs.handles().release(handle);
     }
   }
 
   /** Returns when the metaservers have done with the file and its objects. */
   protected void removeForGood(InodeId parent, String name) throws IOException {
-    InodeId file = vfs.lookup(parent, name(name));
+    InodeId file = vfs.paths().child(parent, name(name));
     mount.meta.opens().reportNow();
-    vfs.unlink(parent, name(name));
+    vfs.entries().unlink(parent, name(name));
     ReadRequest.Builder rows =
         ReadRequest.newBuilder().setScanChunks(ScanChunks.newBuilder().setInode(file.value()));
     int group = reads.groupOf(file);

@@ -13,6 +13,8 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -103,15 +105,16 @@ class TrashPathFinderTest {
   }
 
   private InodeId directory(InodeId parent, String name) throws IOException {
-    return vfs.make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
+    return vfs.entries().make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
   }
 
   private static void write(Vfs vfs, InodeId parent, String file, byte[] content)
       throws IOException {
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
-    assertThat(vfs.write(opened.handle(), 0, ByteBuffer.wrap(content))).isEqualTo(content.length);
-    vfs.flush(opened.handle());
-    vfs.release(opened.handle());
+    OpenResult opened = vfs.handles().createOpen(CALLER, parent, name(file), 0644);
+    assertThat(vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content)))
+        .isEqualTo(content.length);
+    vfs.writes().flush(opened.handle());
+    vfs.handles().release(opened.handle());
   }
 
   private void write(InodeId parent, String file, String content) throws IOException {
@@ -119,15 +122,15 @@ class TrashPathFinderTest {
   }
 
   private static String read(Vfs vfs, InodeId inode) throws IOException {
-    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
+    OpenResult opened = vfs.handles().open(inode, OpenMode.READ);
     try {
-      ByteBuffer content = ByteBuffer.allocate((int) vfs.attributes(inode).length());
+      ByteBuffer content = ByteBuffer.allocate((int) vfs.attributes().get(inode).length());
       while (content.hasRemaining()) {
-        assertThat(vfs.read(opened.handle(), content.position(), content)).isPositive();
+        assertThat(vfs.reads().read(opened.handle(), content.position(), content)).isPositive();
       }
       return ByteString.copyFrom(content.flip()).toStringUtf8();
     } finally {
-      vfs.release(opened.handle());
+      vfs.handles().release(opened.handle());
     }
   }
 
@@ -155,7 +158,7 @@ class TrashPathFinderTest {
 
   /** As rm -rf does. */
   private void removeAll(InodeId parent, String name) throws Exception {
-    InodeId directory = vfs.lookup(parent, name(name));
+    InodeId directory = vfs.paths().child(parent, name(name));
     NamespaceClient.PageWithAttributes page;
     do {
       mount.namespace.invalidateAll();
@@ -168,9 +171,9 @@ class TrashPathFinderTest {
           others.add(entry.name());
         }
       }
-      Crowd.make(others.size(), i -> vfs.unlink(directory, others.get(i)));
+      Crowd.make(others.size(), i -> vfs.entries().unlink(directory, others.get(i)));
     } while (!page.last());
-    vfs.removeDirectory(parent, name(name));
+    vfs.entries().removeDirectory(parent, name(name));
     while (meta.trash().named(parent, name(name)).isEmpty()) {
       Thread.sleep(5); // one raft group hears of it a moment after the other has answered
     }
@@ -188,8 +191,9 @@ class TrashPathFinderTest {
       write(one, "f", "content " + i);
       write(directory(one, "deeper"), "g", "deeper " + i);
     }
-    vfs.symlink(CALLER, top, name("link"), name("d1/f"));
-    Crowd.make(files, i -> vfs.make(CALLER, top, name("n" + i), FileType.REGULAR, 0600, 0));
+    vfs.entries().symlink(CALLER, top, name("link"), name("d1/f"));
+    Crowd.make(
+        files, i -> vfs.entries().make(CALLER, top, name("n" + i), FileType.REGULAR, 0600, 0));
     return top;
   }
 
@@ -202,8 +206,8 @@ class TrashPathFinderTest {
   @Test
   void entries_deleted_before_the_given_time_stay_in_the_trash() throws Exception {
     InodeId top = makeTree(0);
-    write(vfs.lookup(top, name("d1")), "rotated", "old");
-    vfs.unlink(vfs.lookup(top, name("d1")), name("rotated"));
+    write(vfs.paths().child(top, name("d1")), "rotated", "old");
+    vfs.entries().unlink(vfs.paths().child(top, name("d1")), name("rotated"));
     removeAll(top, "d2");
     Instant since = tree.at(name("/tree/d2")).get(0).deleted().plusMillis(1);
     Thread.sleep(2);
@@ -258,7 +262,7 @@ class TrashPathFinderTest {
   void each_version_that_another_file_was_renamed_over_is_kept() throws Exception {
     for (String version : List.of("one", "two", "three")) {
       write(root, "new", version);
-      vfs.renames().rename(root, name("new"), root, name("f"));
+      vfs.entries().rename(root, name("new"), root, name("f"));
     }
     List<TrashEntry> versions = tree.at(name("/f"));
     assertThat(versions).hasSize(2);
@@ -270,8 +274,8 @@ class TrashPathFinderTest {
 
     InodeId old = directory(root, "old");
     restorer.restore(versions.get(0), tree.directory(name("/old")));
-    assertThat(read(vfs, vfs.lookup(old, name("f")))).isEqualTo("two");
-    assertThat(read(vfs, vfs.lookup(root, name("f")))).isEqualTo("three");
+    assertThat(read(vfs, vfs.paths().child(old, name("f")))).isEqualTo("two");
+    assertThat(read(vfs, vfs.paths().child(root, name("f")))).isEqualTo("three");
   }
 
   @Test
@@ -285,7 +289,7 @@ class TrashPathFinderTest {
 
     assertThat(left).containsExactly("/tree/n7 EEXIST");
     assertThat(whole(root, "")).hasSize(1 + 8 * 4 + 1 + 20);
-    assertThat(read(vfs, vfs.lookup(top, name("n7")))).isEqualTo("new");
+    assertThat(read(vfs, vfs.paths().child(top, name("n7")))).isEqualTo("new");
     assertThat(listed("/")).containsExactly("/tree/n7");
   }
 
@@ -303,29 +307,29 @@ class TrashPathFinderTest {
             ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
 
     restorer.restore(file, root);
-    assertThat(read(vfs, vfs.lookup(root, name("f")))).isEqualTo("content");
+    assertThat(read(vfs, vfs.paths().child(root, name("f")))).isEqualTo("content");
   }
 
   @Test
   void a_file_in_the_trash_is_read_on_by_who_has_it_open_and_opened_by_nobody() throws Exception {
     write(root, "f", "content");
-    InodeId inode = vfs.lookup(root, name("f"));
-    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
-    vfs.unlink(root, name("f"));
+    InodeId inode = vfs.paths().child(root, name("f"));
+    OpenResult opened = vfs.handles().open(inode, OpenMode.READ);
+    vfs.entries().unlink(root, name("f"));
     ByteBuffer content = ByteBuffer.allocate(7);
-    assertThat(vfs.read(opened.handle(), 0, content)).isEqualTo(7);
+    assertThat(vfs.reads().read(opened.handle(), 0, content)).isEqualTo(7);
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      assertThatThrownBy(() -> other.vfs.open(inode, Vfs.OpenMode.READ))
+      assertThatThrownBy(() -> other.vfs.handles().open(inode, OpenMode.READ))
           .isInstanceOfSatisfying(
               ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     }
-    vfs.release(opened.handle());
+    vfs.handles().release(opened.handle());
   }
 
   @Test
   void what_is_let_go_does_not_come_back_and_later_things_stay() throws Exception {
     write(root, "f", "content");
-    vfs.unlink(root, name("f"));
+    vfs.entries().unlink(root, name("f"));
     TrashEntry first = tree.at(name("/f")).get(0);
     long until = first.inode().getTrashed().getTime();
     TrashPurger early = new TrashPurger(meta.trash(), until - 1);
@@ -350,7 +354,7 @@ class TrashPathFinderTest {
     try (LocalVolumeMount other = new LocalVolumeMount(cluster, full)) {
       InodeId home = other.vfs.root();
       write(other.vfs, home, "old", content);
-      other.vfs.unlink(home, name("old"));
+      other.vfs.entries().unlink(home, name("old"));
       // In another raft group, so that its blocks have to be lent.
       InodeId away;
       int directories = 0;
@@ -358,6 +362,7 @@ class TrashPathFinderTest {
         away =
             other
                 .vfs
+                .entries()
                 .make(CALLER, home, name("d" + directories++), FileType.DIRECTORY, 0755, 0)
                 .id();
       } while (other.meta.groupOf(away).equals(other.meta.groupOf(home)));
@@ -366,7 +371,7 @@ class TrashPathFinderTest {
       cluster.inHaste(() -> write(other.vfs, group, "newer", content));
 
       assertThat(other.meta.trash().named(home, name("old"))).isEmpty();
-      String seen = read(other.vfs, other.vfs.lookup(away, name("newer")));
+      String seen = read(other.vfs, other.vfs.paths().child(away, name("newer")));
       assertThat(seen.equals(ByteString.copyFrom(content).toStringUtf8())).isTrue();
     }
     for (SpaceCheck check : cluster.checkSpace(full)) {

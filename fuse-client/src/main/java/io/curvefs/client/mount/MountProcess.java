@@ -207,7 +207,7 @@ public final class MountProcess implements AutoCloseable {
               succession);
       VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
-      opened(vfs::closeUnopened);
+      opened(vfs.reads()::closeUnopened);
       opened(vfs.locks());
       opened(trees).serve(new TreeServices(namespace, vfs));
       vfs.setOpenListener(warmup);

@@ -144,7 +144,7 @@ final class CloneJob implements TreeJob {
   private InodeId makeDirectory(TreeJobContext job, InodeId parent, ByteString entry)
       throws ErrorCodeException {
     CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
-    return mount.vfs().make(owner, parent, entry, FileType.DIRECTORY, OWNER_ONLY, 0).id();
+    return mount.vfs().entries().make(owner, parent, entry, FileType.DIRECTORY, OWNER_ONLY, 0).id();
   }
 
   /** The walk over the source tree. */

@@ -253,7 +253,7 @@ final class CopyBatcher {
     for (PendingEntry pending : new ArrayList<>(batch.entries.values())) {
       ByteString name = pending.entry().getName();
       try {
-        Attributes existing = copy.vfs.attributes(copy.namespace.fetchChild(parent.id, name));
+        Attributes existing = copy.vfs.attributes().get(copy.namespace.fetchChild(parent.id, name));
         copy.unlink(parent, name, existing);
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT) {

@@ -42,10 +42,10 @@ final class CopyComparison implements Closeable {
 
   ByteBuffer read(long offset, int length) throws IOException {
     if (handle == null) {
-      handle = copy.vfs.openInternal(existing.id());
+      handle = copy.vfs.handles().openInternal(existing.id());
     }
     byte[] data = new byte[length];
-    if (copy.vfs.read(handle, offset, ByteBuffer.wrap(data)) < length) {
+    if (copy.vfs.reads().read(handle, offset, ByteBuffer.wrap(data)) < length) {
       throw new ErrorCodeException(ErrorCode.EBUSY, "the destination changed during the copy");
     }
     return ByteBuffer.wrap(data);
@@ -63,7 +63,7 @@ final class CopyComparison implements Closeable {
   @Override
   public void close() throws IOException {
     if (handle != null) {
-      copy.vfs.release(handle);
+      copy.vfs.handles().release(handle);
     }
   }
 }

@@ -118,7 +118,7 @@ final class CopyContext {
   void unlink(CopyDirectory parent, ByteString name, Attributes existing)
       throws ErrorCodeException {
     requireWritable(parent, existing);
-    vfs.unlink(parent.id, name);
+    vfs.entries().unlink(parent.id, name);
     vfs.trees().invalidateKernelEntry(parent.id, name);
     vfs.trees().invalidateKernelAttributes(existing.id());
   }
@@ -127,7 +127,7 @@ final class CopyContext {
   @Nullable Attributes find(CopyDirectory parent, ByteString name) throws ErrorCodeException {
     requireAccess(parent, TreeCaller.SEARCH);
     try {
-      return vfs.attributes(namespace.child(parent.id, name));
+      return vfs.attributes().get(namespace.child(parent.id, name));
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
@@ -194,7 +194,7 @@ final class CopyContext {
       return;
     }
     if (mayChange(existing)) {
-      vfs.setAttributes(permissions(existing.id(), wanted));
+      vfs.attributes().set(permissions(existing.id(), wanted));
       vfs.trees().invalidateKernelAttributes(existing.id());
     } else if (existing.mode() != wanted.getMode()) {
       throw new ErrorCodeException(

@@ -130,12 +130,13 @@ final class CopyDestination {
                 .build();
     parent.isModified = true;
     CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
-    Attributes made = copy.vfs.make(owner, parent.id, name, FileType.DIRECTORY, inode.getMode(), 0);
+    Attributes made =
+        copy.vfs.entries().make(owner, parent.id, name, FileType.DIRECTORY, inode.getMode(), 0);
     copy.created(made.id(), inode);
     copy.added(parent, List.of(name));
     if (source != null && !CopyRules.hasSamePermissions(inode, CopyContext.inode(made))) {
       // The parent has the setgid bit or a default ACL.
-      return copy.vfs.setAttributes(CopyContext.permissions(made.id(), inode));
+      return copy.vfs.attributes().set(CopyContext.permissions(made.id(), inode));
     }
     return made;
   }
@@ -199,11 +200,13 @@ final class CopyDestination {
       boolean isSet =
           !directory.isModified && CopyContext.inode(now).getMtime().equals(times.getMtime());
       if (!isSet && copy.mayChange(now)) {
-        copy.vfs.setAttributes(
-            SetAttributes.newBuilder()
-                .setInode(id.value())
-                .setAtime(times.getAtime())
-                .setMtime(times.getMtime()));
+        copy.vfs
+            .attributes()
+            .set(
+                SetAttributes.newBuilder()
+                    .setInode(id.value())
+                    .setAtime(times.getAtime())
+                    .setMtime(times.getMtime()));
         copy.vfs.trees().invalidateKernelAttributes(id);
       }
     } catch (ErrorCodeException e) {

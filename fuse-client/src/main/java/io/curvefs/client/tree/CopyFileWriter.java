@@ -201,21 +201,21 @@ final class CopyFileWriter {
     void create() throws IOException {
       CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
       try {
-        handle = vfs.createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
+        handle = vfs.handles().createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EEXIST) {
           throw e;
         }
-        Attributes stale = vfs.attributes(copy.namespace.fetchChild(parent.id, temporary));
+        Attributes stale = vfs.attributes().get(copy.namespace.fetchChild(parent.id, temporary));
         copy.unlink(parent, temporary, stale);
-        handle = vfs.createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
+        handle = vfs.handles().createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
       }
-      id = vfs.inodeOf(handle);
+      id = vfs.handles().inodeOf(handle);
     }
 
     void write(long offset, ByteBuffer data) throws IOException {
       end = offset + data.remaining();
-      vfs.writeFully(handle, offset, data);
+      vfs.writes().writeFully(handle, offset, data);
     }
 
     void publishWhole(byte[] data) throws IOException {
@@ -227,25 +227,26 @@ final class CopyFileWriter {
     }
 
     void publish() throws IOException {
-      InodeId file = vfs.inodeOf(handle);
+      InodeId file = vfs.handles().inodeOf(handle);
       if (end < inode.getLength()) {
-        vfs.setAttributes(
-            SetAttributes.newBuilder().setInode(file.value()).setLength(inode.getLength()));
+        vfs.attributes()
+            .set(SetAttributes.newBuilder().setInode(file.value()).setLength(inode.getLength()));
       }
-      vfs.setAttributes(
-          CopyContext.permissions(file, inode)
-              .setAtime(inode.getAtime())
-              .setMtime(inode.getMtime()));
-      vfs.flushOnClose(handle);
+      vfs.attributes()
+          .set(
+              CopyContext.permissions(file, inode)
+                  .setAtime(inode.getAtime())
+                  .setMtime(inode.getMtime()));
+      vfs.writes().flushOnClose(handle);
       vfs.trees().drain(file);
       if (!hasTemporaryName()) {
         throw new ErrorCodeException(ErrorCode.EBUSY, "another process is copying the same file");
       }
       if (replaces) {
-        vfs.renames().rename(parent.id, temporary, parent.id, name);
+        vfs.entries().rename(parent.id, temporary, parent.id, name);
         vfs.trees().invalidateKernelEntry(parent.id, name);
       } else {
-        vfs.renames().renameNoReplace(parent.id, temporary, parent.id, name);
+        vfs.entries().renameNoReplace(parent.id, temporary, parent.id, name);
       }
       isPublished = true;
       copy.created(file, inode);
@@ -271,10 +272,10 @@ final class CopyFileWriter {
       try {
         try {
           if (!isPublished && hasTemporaryName()) {
-            vfs.unlink(parent.id, temporary);
+            vfs.entries().unlink(parent.id, temporary);
           }
         } finally {
-          vfs.release(handle);
+          vfs.handles().release(handle);
         }
       } catch (IOException e) {
         log.warn("inode {}: cannot close a file of a copy: {}", file, e.getMessage());

@@ -195,7 +195,7 @@ public final class CopyJob {
     if (existing != null) {
       copy.unlink(parent, name, existing);
     }
-    copy.vfs.renames().link(target.id(), parent.id, name);
+    copy.vfs.entries().link(target.id(), parent.id, name);
     copy.vfs.trees().invalidateKernelAttributes(target.id());
     copy.added(parent, List.of(name));
     job.count(OTHERS, 1);

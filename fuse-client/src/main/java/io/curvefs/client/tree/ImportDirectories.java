@@ -112,7 +112,8 @@ final class ImportDirectories {
     CallerIdentity owner =
         new CallerIdentity(caller.uid(), caller.gid(), context.request.getUmask() & 0777);
     try {
-      Attributes made = destination.vfs.make(owner, parent.id, name, FileType.DIRECTORY, 0777, 0);
+      Attributes made =
+          destination.vfs.entries().make(owner, parent.id, name, FileType.DIRECTORY, 0777, 0);
       destination.added(parent, List.of(name));
       context.job.count(ImportJob.DIRECTORIES_ADDED, 1);
       return opened(path, made, true);

@@ -10,6 +10,7 @@ import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 
@@ -44,6 +45,7 @@ public final class NameResolver {
 
   private final NamespaceClient namespace;
   private final AttributeSource source;
+  private final InodeId root;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
   private volatile long retryPeriodEnd = System.nanoTime();
@@ -61,9 +63,10 @@ public final class NameResolver {
     Duration grant(ByteString name, Attributes child);
   }
 
-  NameResolver(NamespaceClient namespace, AttributeSource source) {
+  NameResolver(NamespaceClient namespace, AttributeSource source, InodeId root) {
     this.namespace = namespace;
     this.source = source;
+    this.root = root;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
     this.retrying = new RetryingThreads(namespace.state());
     if (!retrying.isEmpty()) {
@@ -73,7 +76,7 @@ public final class NameResolver {
   }
 
   /** Returns the inode that a name resolves to, possibly from the cache. */
-  InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
+  public InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
     if (name.size() > NAME_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
     }
@@ -117,10 +120,37 @@ public final class NameResolver {
     }
   }
 
-  /** The attributes of a symbolic link, even if it was removed just after its lookup. */
-  Attributes link(InodeId inode) throws ErrorCodeException {
+  /**
+   * Looks up "." or ".." in a directory, or "." of any inode. The kernel uses this to resolve a
+   * file handle (open_by_handle_at(2)) whose inode it has evicted.
+   *
+   * @throws ErrorCodeException ENOENT if the inode has no links left
+   */
+  public Attributes lookupDots(InodeId inode, boolean dotDot) throws ErrorCodeException {
+    Attributes found = namespace.freshAttributes(inode);
+    if (found.nlink() == 0) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    boolean stays = !dotDot || !found.isDirectory() || inode.equals(root);
+    return source.attributes(stays ? inode : new InodeId(found.parent()));
+  }
+
+  /**
+   * Invalidates a cached entry that proved stale, so that the next {@link #lookup} queries the
+   * metaserver.
+   */
+  public void invalidateName(InodeId parent, ByteString name) {
+    namespace.invalidateName(parent, name);
+  }
+
+  /** Returns the target of a symbolic link, even if it was removed just after its lookup. */
+  public ByteString readLink(InodeId inode) throws ErrorCodeException {
     Attributes held = lookedUp.held(inode);
-    return held != null ? held : namespace.attributes(inode);
+    Attributes attributes = held != null ? held : namespace.attributes(inode);
+    if (attributes.type() != FileType.SYMLINK) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    return attributes.symlinkTarget();
   }
 
   /**

@@ -109,8 +109,8 @@ public final class OpenDirectories {
     /**
      * Like {@link NameVisitor#visit}, with attributes.
      *
-     * @param attributes what {@link Vfs#attributes} would return, or null if the caller must
-     *     request them separately
+     * @param attributes what {@link AttributeOperations#get} would return, or null if the caller
+     *     must request them separately
      */
     boolean visit(
         ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes);
@@ -133,7 +133,7 @@ public final class OpenDirectories {
         });
   }
 
-  /** Like {@link Vfs#attributes}, for an entry returned by a listing. */
+  /** Like {@link AttributeOperations#get}, for an entry returned by a listing. */
   private @Nullable Attributes attributes(DirectoryStream stream, ByteString name, InodeId inode) {
     // first, or the file could be closed with a new length in between
     FileIo open = files.find(inode);

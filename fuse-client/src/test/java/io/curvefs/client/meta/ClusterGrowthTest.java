@@ -37,11 +37,12 @@ class ClusterGrowthTest {
       throws IOException {
     while (directories.stream().filter(ClusterGrowthTest::isNew).count() < 3) {
       ByteString name = ByteString.copyFromUtf8("d" + directories.size());
-      InodeId made = mount.vfs.make(CALLER, InodeId.ROOT, name, FileType.DIRECTORY, 0755, 0).id();
+      InodeId made =
+          mount.vfs.entries().make(CALLER, InodeId.ROOT, name, FileType.DIRECTORY, 0755, 0).id();
       assertThat(made.partition())
           .as("known to a mount that asks only after a beat")
           .isLessThan(mount.meta.fileSystem().getPartitionGroupsCount());
-      mount.vfs.make(CALLER, made, FILE, FileType.REGULAR, 0644, 0);
+      mount.vfs.entries().make(CALLER, made, FILE, FileType.REGULAR, 0644, 0);
       directories.add(made);
       mount.meta.heartbeatNow();
       LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
@@ -64,7 +65,7 @@ class ClusterGrowthTest {
       }
       try (LocalMount mount = new LocalMount(cluster, "train")) {
         for (InodeId made : directories) {
-          assertThat(mount.vfs.lookup(made, FILE).partition()).isEqualTo(made.partition());
+          assertThat(mount.vfs.paths().child(made, FILE).partition()).isEqualTo(made.partition());
         }
       }
     }

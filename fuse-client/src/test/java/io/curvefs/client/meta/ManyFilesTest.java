@@ -6,7 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
@@ -48,14 +48,14 @@ class ManyFilesTest {
   }
 
   private InodeId file(InodeId directory, String name, long... oneByteAt) throws IOException {
-    Vfs.OpenResult opened =
-        mount.vfs.createOpen(CALLER, directory, ByteString.copyFromUtf8(name), 0644);
+    OpenResult opened =
+        mount.vfs.handles().createOpen(CALLER, directory, ByteString.copyFromUtf8(name), 0644);
     for (long at : oneByteAt) {
-      mount.vfs.write(opened.handle(), at, ByteBuffer.wrap(new byte[] {1}));
+      mount.vfs.writes().write(opened.handle(), at, ByteBuffer.wrap(new byte[] {1}));
     }
-    mount.vfs.flush(opened.handle());
-    InodeId inode = mount.vfs.inodeOf(opened.handle());
-    mount.vfs.release(opened.handle());
+    mount.vfs.writes().flush(opened.handle());
+    InodeId inode = mount.vfs.handles().inodeOf(opened.handle());
+    mount.vfs.handles().release(opened.handle());
     return inode;
   }
 
@@ -66,7 +66,7 @@ class ManyFilesTest {
       files.add(file(InodeId.ROOT, "f" + i, i));
     }
     mount.meta.opens().reportNow(); // what is known to be closed goes with its name
-    mount.vfs.unlink(InodeId.ROOT, ByteString.copyFromUtf8("f7"));
+    mount.vfs.entries().unlink(InodeId.ROOT, ByteString.copyFromUtf8("f7"));
     double before = mount.requests("GET_FILES");
 
     List<FileChunks> found = namespace.files(files, 2);
@@ -113,6 +113,7 @@ class ManyFilesTest {
       InodeId directory =
           mount
               .vfs
+              .entries()
               .make(
                   CALLER,
                   InodeId.ROOT,

@@ -68,7 +68,7 @@ class ReplicaMoveTest {
       while (!enough.get()) { // one that is made twice exists
         ByteString name = ByteString.copyFromUtf8("f" + made.get());
         long begun = System.nanoTime();
-        mount.vfs.make(CALLER, InodeId.ROOT, name, FileType.REGULAR, 0644, 0);
+        mount.vfs.entries().make(CALLER, InodeId.ROOT, name, FileType.REGULAR, 0644, 0);
         made.incrementAndGet();
         assertThat(Duration.ofNanos(System.nanoTime() - begun)).isLessThan(PAUSE_MAX);
       }
@@ -125,7 +125,7 @@ class ReplicaMoveTest {
   private static void requireFiles(LocalCluster cluster, int made) throws IOException {
     try (LocalMount mount = new LocalMount(cluster, "train")) {
       for (int i = 0; i < made; i++) {
-        mount.vfs.lookup(InodeId.ROOT, ByteString.copyFromUtf8("f" + i));
+        mount.vfs.paths().child(InodeId.ROOT, ByteString.copyFromUtf8("f" + i));
       }
     }
   }

@@ -103,7 +103,7 @@ public final class ImportedDataset implements AutoCloseable {
   }
 
   public void remove(String key) throws IOException {
-    importer.vfs.unlink(InodeId.ROOT, nameOf(key));
+    importer.vfs.entries().unlink(InodeId.ROOT, nameOf(key));
   }
 
   private NewEntry.Builder entry(MemoryObject object) throws IOException {

@@ -104,7 +104,7 @@ class CloneJobTest {
   }
 
   private InodeId directory(InodeId parent, String name, int mode) throws IOException {
-    return other.vfs.make(OWNER, parent, name(name), FileType.DIRECTORY, mode, 0).id();
+    return other.vfs.entries().make(OWNER, parent, name(name), FileType.DIRECTORY, mode, 0).id();
   }
 
   /** A file whose extent names an object that is never read. */
@@ -308,7 +308,7 @@ class CloneJobTest {
         cloneAround(
             FaultyLink.Loss.REQUEST,
             () -> {
-              other.vfs.unlink(source, name("f0000"));
+              other.vfs.entries().unlink(source, name("f0000"));
               other.namespace.compact(
                   ReplaceExtents.newBuilder()
                       .setInode(compacted.value())
@@ -395,7 +395,7 @@ class CloneJobTest {
     secret.getInodeBuilder().setMode(0640);
     create(source, secret);
     create(directory(source, "closed", 0744), file("inside"));
-    other.vfs.make(OWNER, source, name("device"), FileType.BLOCK_DEVICE, 0666, 1);
+    other.vfs.entries().make(OWNER, source, name("device"), FileType.BLOCK_DEVICE, 0666, 1);
     assertThatThrownBy(() -> runClone(context(USER, 2), "dst")).hasMessage("permission denied");
     other.namespace.setAttributes(
         SetAttributes.newBuilder().setInode(InodeId.ROOT.value()).setMode(0777));

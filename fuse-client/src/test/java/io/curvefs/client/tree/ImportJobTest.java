@@ -247,12 +247,12 @@ class ImportJobTest {
         "renamed",
         "same",
         "x.log");
-    mount.vfs.setAttributes(change("changed").setMode(04600).setUid(7));
-    mount.vfs.setAttributes(change("edited").setLength(9));
-    mount.vfs.setAttributes(change("edited-gone").setLength(9));
+    mount.vfs.attributes().set(change("changed").setMode(04600).setUid(7));
+    mount.vfs.attributes().set(change("edited").setLength(9));
+    mount.vfs.attributes().set(change("edited-gone").setLength(9));
     mount.namespace.mutator().rename(ROOT, name("renamed"), ROOT, name("moved"));
-    mount.vfs.make(OWNER, ROOT, name("mine"), FileType.REGULAR, 0644, 0);
-    mount.vfs.make(OWNER, ROOT, name("outputs"), FileType.DIRECTORY, 0755, 0);
+    mount.vfs.entries().make(OWNER, ROOT, name("mine"), FileType.REGULAR, 0644, 0);
+    mount.vfs.entries().make(OWNER, ROOT, name("outputs"), FileType.DIRECTORY, 0755, 0);
     InodeId before = find("changed").id();
     List<String> unchanged = tree();
     String[] listing = {
@@ -313,9 +313,10 @@ class ImportJobTest {
   @Test
   void a_file_in_a_recreated_directory_is_updated_in_any_raft_group() throws IOException {
     run("d/f");
-    mount.vfs.setAttributes(change("d/f").setMode(0600));
+    mount.vfs.attributes().set(change("d/f").setMode(0600));
     for (int size = 2; size < 6; size++) {
-      InodeId next = mount.vfs.make(OWNER, ROOT, name("next"), FileType.DIRECTORY, 0755, 0).id();
+      InodeId next =
+          mount.vfs.entries().make(OWNER, ROOT, name("next"), FileType.DIRECTORY, 0755, 0).id();
       mount.namespace.mutator().rename(find("d").id(), name("f"), next, name("f"));
       mount.namespace.mutator().rename(ROOT, name("next"), ROOT, name("d"));
 
@@ -330,8 +331,8 @@ class ImportJobTest {
   void the_callers_permissions_apply_and_links_are_not_followed() throws IOException {
     request.setUmask(022);
     run("closed/gone", "closed/old", "gone", "old");
-    mount.vfs.setAttributes(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(01777));
-    mount.vfs.symlink(OWNER, ROOT, name("link"), name("."));
+    mount.vfs.attributes().set(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(01777));
+    mount.vfs.entries().symlink(OWNER, ROOT, name("link"), name("."));
     caller = USER;
     request.setDelete(true);
 

@@ -10,7 +10,7 @@ import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -74,7 +74,7 @@ class RemoveJobTest {
 
   private InodeId directory(InodeId parent, String name, int files) throws IOException {
     InodeId directory =
-        mount.vfs.make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
+        mount.vfs.entries().make(CALLER, parent, name(name), FileType.DIRECTORY, 0755, 0).id();
     for (int from = 0; from < files; from += 1000) {
       CreateBatch.Builder batch = CreateBatch.newBuilder().setParent(directory.value());
       for (int i = from; i < Math.min(files, from + 1000); i++) {
@@ -139,7 +139,7 @@ class RemoveJobTest {
     assertThat(mount.requests("LIST_DIRECTORY")).isEqualTo(4 + 127 + 1);
     assertThat(entries() - entries).as("a transaction may be retried").isBetween(11.0, 14.0);
     awaitInodes(1);
-    assertThatThrownBy(() -> mount.vfs.lookup(ROOT, name("tree")))
+    assertThatThrownBy(() -> mount.vfs.paths().child(ROOT, name("tree")))
         .isInstanceOf(ErrorCodeException.class);
   }
 
@@ -153,7 +153,10 @@ class RemoveJobTest {
           (job, batch) ->
               unchecked(
                   () ->
-                      other.vfs.make(CALLER, ROOT, name("n" + batch), FileType.REGULAR, 0644, 0)));
+                      other
+                          .vfs
+                          .entries()
+                          .make(CALLER, ROOT, name("n" + batch), FileType.REGULAR, 0644, 0)));
     }
     assertThat(mount.requests("REMOVE_ENTRIES"))
         .as("512, then 16 each")
@@ -167,7 +170,7 @@ class RemoveJobTest {
     mount.meta.quotas().set(ROOT, Quota.newBuilder().setInodesMax(1000).build());
     List<InodeId> kept = new ArrayList<>();
     for (int i = 0; i < 8; i++) {
-      InodeId file = mount.vfs.lookup(directory(ROOT, "out" + i, 1), name("f0"));
+      InodeId file = mount.vfs.paths().child(directory(ROOT, "out" + i, 1), name("f0"));
       mount.namespace.mutator().link(file, tree, name("a" + i));
       mount.namespace.mutator().link(file, tree, name("b" + i));
       InodeId inner = directory(tree, "in" + i, 2);
@@ -178,7 +181,7 @@ class RemoveJobTest {
     assertThat(remove().getCountsMap()).containsEntry("files", 32L);
 
     for (InodeId file : kept) {
-      assertThat(mount.vfs.attributes(file).nlink()).isOne();
+      assertThat(mount.vfs.attributes().get(file).nlink()).isOne();
     }
     awaitInodes(1 + 16);
     while (mount.vfs.usage(ROOT).bytes() != 80) {
@@ -189,14 +192,14 @@ class RemoveJobTest {
   @Test
   void a_file_opened_from_the_cache_outlives_its_name() throws Exception {
     mount(0);
-    InodeId file = mount.vfs.lookup(directory(ROOT, "tree", 2), name("f0"));
-    mount.vfs.release(mount.vfs.open(file, Vfs.OpenMode.READ).handle());
-    long handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
+    InodeId file = mount.vfs.paths().child(directory(ROOT, "tree", 2), name("f0"));
+    mount.vfs.handles().release(mount.vfs.handles().open(file, OpenMode.READ).handle());
+    long handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
 
     remove();
 
     assertThat(mount.namespace.freshAttributes(file).nlink()).isZero();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     awaitInodes(1);
   }
 
@@ -232,7 +235,10 @@ class RemoveJobTest {
                       names.rename(tree, name("b"), ROOT, name("rescued"));
                       names.unlink(first, name("f98"));
                       names.unlink(first, name("f99"));
-                      return mount.vfs.make(CALLER, first, name("f99"), FileType.REGULAR, 0644, 0);
+                      return mount
+                          .vfs
+                          .entries()
+                          .make(CALLER, first, name("f99"), FileType.REGULAR, 0644, 0);
                     });
               }
             });

@@ -75,20 +75,25 @@ class AttributesBehindWritesTest {
             store -> objects = new FaultyObjectStore(store, 1));
     other = new LocalMount(cluster, fileSystem);
     ByteString name = ByteString.copyFromUtf8("file" + ++number);
-    handle = mount.vfs.createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name, 0600).handle();
-    file = mount.vfs.inodeOf(handle);
+    handle =
+        mount
+            .vfs
+            .handles()
+            .createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name, 0600)
+            .handle();
+    file = mount.vfs.handles().inodeOf(handle);
   }
 
   @AfterEach
   void end() throws IOException {
     objects.heal();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     mount.close();
     other.close();
   }
 
   private void write(int bytes) throws IOException {
-    mount.vfs.write(handle, 0, ByteBuffer.allocate(bytes));
+    mount.vfs.writes().write(handle, 0, ByteBuffer.allocate(bytes));
   }
 
   private SetAttributes.Builder set() {
@@ -98,9 +103,9 @@ class AttributesBehindWritesTest {
   /** What tar(1) does between the last write and the close. */
   private void setAll() throws IOException {
     Timestamp time = Timestamp.newBuilder().setSeconds(BY_HAND).setNanos(5).build();
-    mount.vfs.setAttributes(set().setAtime(time).setMtime(time));
-    mount.vfs.setAttributes(set().setUid(7).setGid(8));
-    mount.vfs.setAttributes(set().setMode(0640));
+    mount.vfs.attributes().set(set().setAtime(time).setMtime(time));
+    mount.vfs.attributes().set(set().setUid(7).setGid(8));
+    mount.vfs.attributes().set(set().setMode(0640));
   }
 
   private static void assertAllSet(Attributes attributes, int length) {
@@ -121,16 +126,16 @@ class AttributesBehindWritesTest {
   void they_show_here_at_once_and_elsewhere_with_the_bytes_in_one_request() throws IOException {
     write(1000);
     setAll();
-    Attributes shown = mount.vfs.attributes(file);
+    Attributes shown = mount.vfs.attributes().get(file);
     assertAllSet(shown, 1000);
     assertThat(elsewhere().mode()).isEqualTo(0600);
 
-    mount.vfs.flushOnClose(handle);
+    mount.vfs.writes().flushOnClose(handle);
     assertAllSet(elsewhere(), 1000);
     assertThat(mount.requests("SET_ATTRIBUTES")).isZero();
     assertThat(mount.requests("COMMIT")).isEqualTo(1);
     mount.dropCaches();
-    Attributes committed = mount.vfs.attributes(file);
+    Attributes committed = mount.vfs.attributes().get(file);
     assertThat(committed.ctimeSeconds()).isEqualTo(shown.ctimeSeconds());
     assertThat(committed.ctimeNanos())
         .as("to programs nothing changes")
@@ -142,7 +147,7 @@ class AttributesBehindWritesTest {
     write(1000);
     setAll();
     write(2000);
-    mount.vfs.flushOnClose(handle);
+    mount.vfs.writes().flushOnClose(handle);
     assertThat(elsewhere().mtimeSeconds()).isGreaterThan(BY_HAND);
     assertThat(elsewhere().mode()).isEqualTo(0640);
     assertThat(elsewhere().atimeSeconds()).isEqualTo(BY_HAND);
@@ -156,7 +161,7 @@ class AttributesBehindWritesTest {
     FutureTask<Void> close =
         new FutureTask<>(
             () -> {
-              mount.vfs.flushOnClose(handle);
+              mount.vfs.writes().flushOnClose(handle);
               return null;
             });
     new Thread(close).start();
@@ -170,16 +175,16 @@ class AttributesBehindWritesTest {
     assertAllSet(elsewhere(), 1000);
     assertThat(mount.requests("SET_ATTRIBUTES")).isZero();
 
-    mount.vfs.setAttributes(set().setMode(0444));
+    mount.vfs.attributes().set(set().setMode(0444));
     assertThat(elsewhere().mode()).as("nothing is to be committed").isEqualTo(0444);
   }
 
   @Test
   void those_of_a_file_that_has_bytes_already_do_not_wait_for_more() throws IOException {
     write(1000);
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     write(2000);
-    mount.vfs.setAttributes(set().setMode(0400));
+    mount.vfs.attributes().set(set().setMode(0400));
     assertThat(elsewhere().mode()).isEqualTo(0400);
     assertThat(elsewhere().length()).isEqualTo(1000);
   }
@@ -187,12 +192,12 @@ class AttributesBehindWritesTest {
   @Test
   void a_right_that_is_taken_is_taken_everywhere_at_once() throws IOException {
     write(1000);
-    mount.vfs.setAttributes(set().setMode(0644));
-    mount.vfs.setAttributes(set().setMode(0600));
+    mount.vfs.attributes().set(set().setMode(0644));
+    mount.vfs.attributes().set(set().setMode(0600));
     assertThat(elsewhere().mode()).isEqualTo(0600);
 
     write(2000);
-    mount.vfs.flushOnClose(handle);
+    mount.vfs.writes().flushOnClose(handle);
     assertThat(elsewhere().mode()).isEqualTo(0600);
   }
 
@@ -201,10 +206,11 @@ class AttributesBehindWritesTest {
     write(1000);
     setAll();
     objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.REJECTED);
-    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(IOException.class);
-    mount.vfs.release(handle);
-    handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
-    assertThat(mount.vfs.attributes(file).mode()).isEqualTo(0600);
+    assertThatThrownBy(() -> mount.vfs.writes().flushOnClose(handle))
+        .isInstanceOf(IOException.class);
+    mount.vfs.handles().release(handle);
+    handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
+    assertThat(mount.vfs.attributes().get(file).mode()).isEqualTo(0600);
     assertThat(elsewhere().mode()).isEqualTo(0600);
   }
 
@@ -215,7 +221,7 @@ class AttributesBehindWritesTest {
     begin();
     write(1000);
     setAll();
-    mount.vfs.flushOnClose(handle);
+    mount.vfs.writes().flushOnClose(handle);
     assertAllSet(elsewhere(), 1000);
     assertThat(mount.requests("SET_ATTRIBUTES")).isEqualTo(1);
     register(4);

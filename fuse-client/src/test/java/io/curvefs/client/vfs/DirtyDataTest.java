@@ -62,31 +62,32 @@ class DirtyDataTest extends WritebackFixture {
   }
 
   private void create() throws IOException {
-    handle = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("tmp"), 0644).handle();
-    file = mount.vfs.inodeOf(handle);
+    handle = mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("tmp"), 0644).handle();
+    file = mount.vfs.handles().inodeOf(handle);
   }
 
   private void write(byte[] content, int from, int to) throws IOException {
-    mount.vfs.write(handle, from, ByteBuffer.wrap(content, from, to - from));
+    mount.vfs.writes().write(handle, from, ByteBuffer.wrap(content, from, to - from));
   }
 
   private void rename() throws IOException {
-    mount.vfs.renames().rename(mount.vfs.root(), name("tmp"), mount.vfs.root(), name("published"));
+    mount.vfs.entries().rename(mount.vfs.root(), name("tmp"), mount.vfs.root(), name("published"));
   }
 
   private void assertNothingIsAcknowledged() {
     for (int i = 0; i < 2; i++) {
-      assertThatThrownBy(() -> mount.vfs.flushOnClose(handle))
+      assertThatThrownBy(() -> mount.vfs.writes().flushOnClose(handle))
           .isInstanceOf(ErrorCodeException.class);
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> mount.vfs.writes().flush(handle))
+          .isInstanceOf(ErrorCodeException.class);
       assertThatThrownBy(this::rename).isInstanceOf(ErrorCodeException.class);
     }
   }
 
   private void assertClosesWith(byte[] content) throws IOException {
-    mount.vfs.flush(handle);
-    mount.vfs.flushOnClose(handle);
-    mount.vfs.release(handle);
+    mount.vfs.writes().flush(handle);
+    mount.vfs.writes().flushOnClose(handle);
+    mount.vfs.handles().release(handle);
     assertThat(Arrays.mismatch(read(other, file), content)).isEqualTo(-1);
   }
 
@@ -100,7 +101,7 @@ class DirtyDataTest extends WritebackFixture {
     assertNothingIsAcknowledged();
     write(content, 5 * MIB, content.length);
     ByteBuffer dirty = ByteBuffer.allocate(content.length);
-    mount.vfs.read(handle, 0, dirty);
+    mount.vfs.reads().read(handle, 0, dirty);
     assertThat(Arrays.mismatch(dirty.array(), content)).isEqualTo(-1);
 
     objects.heal();
@@ -129,11 +130,11 @@ class DirtyDataTest extends WritebackFixture {
     write(content, 0, BUFFER_BYTES - 4 * MIB);
     write(content, BUFFER_BYTES - 4 * MIB, BUFFER_BYTES - MIB / 2);
     assertFailsWith(errno, () -> write(content, BUFFER_BYTES - MIB / 2, BUFFER_BYTES + MIB / 2));
-    assertFailsWith(errno, () -> mount.vfs.flush(handle));
-    assertFailsWith(errno, () -> mount.vfs.flushOnClose(handle));
+    assertFailsWith(errno, () -> mount.vfs.writes().flush(handle));
+    assertFailsWith(errno, () -> mount.vfs.writes().flushOnClose(handle));
 
     objects.heal();
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     write(content, BUFFER_BYTES - MIB / 2, content.length);
     assertClosesWith(content);
   }
@@ -151,7 +152,7 @@ class DirtyDataTest extends WritebackFixture {
     FutureTask<Void> fsync =
         new FutureTask<>(
             () -> {
-              mount.vfs.flush(handle);
+              mount.vfs.writes().flush(handle);
               return null;
             });
     Thread syncing = new Thread(fsync);
@@ -173,8 +174,8 @@ class DirtyDataTest extends WritebackFixture {
     InodeId kept = write("tmp", content);
     assertFailsWith(ErrorCode.ENOSPC, this::rename);
     write("unwanted", random(3, 900));
-    mount.vfs.unlink(mount.vfs.root(), name("unwanted"));
-    mount.vfs.unlink(mount.vfs.root(), name("old"));
+    mount.vfs.entries().unlink(mount.vfs.root(), name("unwanted"));
+    mount.vfs.entries().unlink(mount.vfs.root(), name("old"));
     awaitThat("the removed file leaves the journal", () -> staged().files() == 1);
     assertThat(Arrays.mismatch(read(mount, kept), content)).isEqualTo(-1);
 
@@ -197,10 +198,10 @@ class DirtyDataTest extends WritebackFixture {
     write(content, BUFFER_BYTES - 4 * MIB, BUFFER_BYTES - MIB / 2);
     assertThatThrownBy(() -> write(content, BUFFER_BYTES - MIB / 2, BUFFER_BYTES + MIB / 2))
         .hasMessageContaining("buffer is full");
-    assertThat(mount.vfs.attributes(file).length()).isEqualTo(BUFFER_BYTES - MIB / 2);
+    assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(BUFFER_BYTES - MIB / 2);
 
     objects.heal();
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     write(content, BUFFER_BYTES - MIB / 2, content.length);
     assertClosesWith(content);
   }
@@ -212,7 +213,7 @@ class DirtyDataTest extends WritebackFixture {
     shut();
     write(random(4, 5 * MIB), 0, 5 * MIB);
     assertNothingIsAcknowledged();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     awaitThat("an empty buffer", () -> mount.buffer.bytesUsed() == 0);
     assertThat(read(mount, file)).isEmpty();
   }
@@ -222,14 +223,14 @@ class DirtyDataTest extends WritebackFixture {
     create(Mode.DEFAULT, MetaOptions.DEFAULTS);
     byte[] content = random(5, 8 * MIB + 10);
     write(content, 0, 100);
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     write(content, 100, 8 * MIB);
     objects.hold(Operation.PUT);
     write(content, 8 * MIB, content.length);
     FutureTask<Void> fsync =
         new FutureTask<>(
             () -> {
-              mount.vfs.flush(handle);
+              mount.vfs.writes().flush(handle);
               return null;
             });
     new Thread(fsync).start();
@@ -249,7 +250,8 @@ class DirtyDataTest extends WritebackFixture {
     ServerId server = cluster.running().get(0);
     cluster.stop(server);
     try {
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> mount.vfs.writes().flush(handle))
+          .isInstanceOf(ErrorCodeException.class);
     } finally {
       cluster.start(server);
       cluster.awaitGroups();
@@ -270,26 +272,27 @@ class DirtyDataTest extends WritebackFixture {
     other.namespace.locks().set(lost, lock.toBuilder().setType(FileLock.Type.NONE).build());
     mount.namespace.locks().fence(file, lost); // a lock that cannot be reclaimed
 
-    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(() -> mount.vfs.writes().flushOnClose(handle))
+        .isInstanceOf(ErrorCodeException.class);
     mount.namespace.locks().fence(file, null);
   }
 
   @Test
   void the_close_of_a_reader_does_not_report_the_errors_of_a_writer() throws IOException {
     create(Mode.DEFAULT, MetaOptions.DEFAULTS);
-    long reader = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
+    long reader = mount.vfs.handles().open(file, OpenMode.READ).handle();
     objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.FULL);
     write(random(7, 1000), 0, 1000);
-    mount.vfs.flushOnClose(reader);
+    mount.vfs.writes().flushOnClose(reader);
     assertNothingIsAcknowledged();
 
     objects.heal();
     write(random(7, 1000), 0, 1000);
     dropDirtyData();
-    mount.vfs.flushOnClose(reader);
-    mount.vfs.release(reader);
+    mount.vfs.writes().flushOnClose(reader);
+    mount.vfs.handles().release(reader);
     assertNothingIsAcknowledged();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
   }
 
   @Test
@@ -303,7 +306,7 @@ class DirtyDataTest extends WritebackFixture {
     assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(ErrorCodeException.class);
     overwrite(file, 0, content); // opened afterwards
     assertNothingIsAcknowledged();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     assertThat(read(other, file)).isEqualTo(content);
   }
 
@@ -313,7 +316,7 @@ class DirtyDataTest extends WritebackFixture {
     byte[] content = random(8, 1000);
     shut();
     write(content, 0, content.length);
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     assertThatThrownBy(this::rename).hasMessageContaining("cannot be flushed yet");
     awaitUploaded();
     rename();
@@ -338,15 +341,17 @@ class DirtyDataTest extends WritebackFixture {
     shut();
     InodeId closed = write("closed", content);
     write(content, 0, 1000);
-    mount.vfs.flush(handle);
+    mount.vfs.writes().flush(handle);
     try (Stream<Path> files = Files.walk(journal)) {
       for (Path path : files.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(path);
       }
     }
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(() -> mount.vfs.writes().flush(handle))
+        .isInstanceOf(ErrorCodeException.class);
     write(content, 1000, content.length);
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(() -> mount.vfs.writes().flush(handle))
+        .isInstanceOf(ErrorCodeException.class);
 
     awaitUploaded();
     assertClosesWith(content);

@@ -19,17 +19,17 @@ class HoleScannerTest extends OnLocalMount {
   void holes_are_the_whole_blocks_that_nothing_was_written_to() throws IOException {
     long seed = TestSeed.get();
     Random random = new Random(seed);
-    long handle = vfs.createOpen(CALLER, root, name("sparse"), 0644).handle();
-    InodeId inode = vfs.inodeOf(handle);
+    long handle = vfs.handles().createOpen(CALLER, root, name("sparse"), 0644).handle();
+    InodeId inode = vfs.handles().inodeOf(handle);
     BitSet written = new BitSet();
     for (int i = 0; i < 20; i++) {
       int at = random.nextInt((BLOCKS - 3) * BLOCK);
       int bytes = 1 + random.nextInt(i % 2 == 0 ? 10 : BLOCK);
-      vfs.write(handle, at, random(i, bytes));
+      vfs.writes().write(handle, at, random(i, bytes));
       written.set(at / BLOCK, (at + bytes - 1) / BLOCK + 1);
     }
     int length = BLOCKS * BLOCK - 7;
-    vfs.write(handle, length - 1, random(0, 1));
+    vfs.writes().write(handle, length - 1, random(0, 1));
     written.set(BLOCKS - 1);
 
     for (int at = 0; at < length; at += BLOCK / 2) {
@@ -40,6 +40,6 @@ class HoleScannerTest extends OnLocalMount {
           .as("hole from %d, seed %d", at, seed)
           .isEqualTo(Math.min(length, Math.max(at, written.nextClearBit(at / BLOCK) * BLOCK)));
     }
-    vfs.release(handle);
+    vfs.handles().release(handle);
   }
 }

@@ -78,13 +78,13 @@ class ImportedReadTest extends OnLocalMount {
   @Test
   void a_stream_fetches_each_block_once_and_ahead_of_its_reader() throws IOException {
     MemoryObject object = put("shard", 18 * MIB, 1);
-    long handle = vfs.open(dataset.add(object), Vfs.OpenMode.READ).handle();
+    long handle = vfs.handles().open(dataset.add(object), OpenMode.READ).handle();
     for (long at = 0; at < object.size(); at += MIB / 8) {
       ByteBuffer piece = ByteBuffer.allocate(MIB / 8);
-      vfs.read(handle, at, piece);
+      vfs.reads().read(handle, at, piece);
       assertThat(piece.flip()).isEqualTo(ByteBuffer.wrap(object.read(at, MIB / 8)));
     }
-    vfs.release(handle);
+    vfs.handles().release(handle);
     assertThat(mount.cacheStatistics().prefetchesIssued()).isPositive();
     assertThat(mount.objects.metrics().snapshot().bytesReceived()).isBetween(18L * MIB, 19L * MIB);
   }
@@ -138,21 +138,23 @@ class ImportedReadTest extends OnLocalMount {
             UnaryOperator.identity(),
             writeBack ? new LossySegments() : null,
             Duration.ofSeconds(30))) {
-      long handle = writer.vfs.open(file, Vfs.OpenMode.WRITE).handle();
-      writer.vfs.write(handle, 4 * MIB - 100, random(4, 300));
+      long handle = writer.vfs.handles().open(file, OpenMode.WRITE).handle();
+      writer.vfs.writes().write(handle, 4 * MIB - 100, random(4, 300));
       random(4, 300).get(expected, 4 * MIB - 100, 300);
       assertThat(bytes(writer.vfs, file, 0, 6 * MIB)).as("dirty").isEqualTo(expected);
-      writer.vfs.flush(handle);
+      writer.vfs.writes().flush(handle);
       assertThat(bytes(writer.vfs, file, 0, 6 * MIB)).as("flushed").isEqualTo(expected);
 
       writer.vfs.space().punchHole(handle, 1000, 9000);
       Arrays.fill(expected, 1000, 10_000, (byte) 0);
       for (int length : new int[] {4 * MIB + 5000, 5 * MIB}) {
-        writer.vfs.setAttributes(
-            SetAttributes.newBuilder().setInode(file.value()).setLength(length));
+        writer
+            .vfs
+            .attributes()
+            .set(SetAttributes.newBuilder().setInode(file.value()).setLength(length));
         expected = Arrays.copyOf(expected, length);
       }
-      writer.vfs.release(handle);
+      writer.vfs.handles().release(handle);
       writer.vfs.trees().drain(file);
     }
     assertThat(bytes(vfs, file, 0, 6 * MIB)).isEqualTo(expected);
@@ -166,15 +168,15 @@ class ImportedReadTest extends OnLocalMount {
   @Test
   void a_copy_reads_nothing_and_outlives_the_original() throws IOException {
     MemoryObject object = put("original", 70 * MIB, 5);
-    long original = vfs.open(dataset.add(object), Vfs.OpenMode.READ).handle();
-    long copy = vfs.createOpen(CALLER, root, name("copy"), 0644).handle();
-    InodeId file = vfs.inodeOf(copy);
+    long original = vfs.handles().open(dataset.add(object), OpenMode.READ).handle();
+    long copy = vfs.handles().createOpen(CALLER, root, name("copy"), 0644).handle();
+    InodeId file = vfs.handles().inodeOf(copy);
     assertThat(vfs.clones().copy(original, 0, copy, 0, 1000)).isEqualTo(1000);
     assertThat(vfs.clones().copy(original, 1000, copy, 1000, 1L << 30))
         .isEqualTo(object.size() - 1000);
-    vfs.release(original);
-    vfs.release(copy);
-    vfs.unlink(root, name("original"));
+    vfs.handles().release(original);
+    vfs.handles().release(copy);
+    vfs.entries().unlink(root, name("original"));
     assertThat(sourceReads()).isZero();
     for (long offset : List.of(500L, ChunkLayout.CHUNK_BYTES - 500L)) {
       assertThat(bytes(vfs, file, offset, 1000)).isEqualTo(object.read(offset, 1000));
@@ -223,12 +225,13 @@ class ImportedReadTest extends OnLocalMount {
       throws IOException {
     MemoryObject object = put("file", 1000, 10);
     InodeId file = dataset.add(object);
-    long handle = vfs.open(file, Vfs.OpenMode.READ).handle();
+    long handle = vfs.handles().open(file, OpenMode.READ).handle();
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       SliceUpload copy =
           other.data.sliceUploader().upload(new ByteArrayInputStream(object.bytes()), 1000);
       copy.stored().join();
-      List<Extent> before = other.meta.reads().chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList();
+      List<Extent> before =
+          other.meta.reads().chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList();
       other.namespace.compact(
           ReplaceExtents.newBuilder()
               .setInode(file.value())
@@ -241,8 +244,8 @@ class ImportedReadTest extends OnLocalMount {
       dataset.unregister();
     }
     ByteBuffer data = ByteBuffer.allocate(1000);
-    vfs.read(handle, 0, data);
-    vfs.release(handle);
+    vfs.reads().read(handle, 0, data);
+    vfs.handles().release(handle);
     assertThat(data.array()).isEqualTo(object.bytes());
   }
 
@@ -310,7 +313,7 @@ class ImportedReadTest extends OnLocalMount {
         throw new AssertionError("with seed " + seed, e);
       } finally {
         for (OpenFile file : open) {
-          vfs.release(file.handle);
+          vfs.handles().release(file.handle);
         }
       }
     }
@@ -364,10 +367,10 @@ class ImportedReadTest extends OnLocalMount {
       ImportedFile file = imported.get(name);
       if (file != null) {
         InodeId found = mount.namespace.fetchChild(root, name(name));
-        open.add(new OpenFile(file, vfs.open(found, Vfs.OpenMode.READ).handle()));
+        open.add(new OpenFile(file, vfs.handles().open(found, OpenMode.READ).handle()));
       }
       if (open.size() > 4) {
-        vfs.release(open.remove(0).handle);
+        vfs.handles().release(open.remove(0).handle);
       }
     }
 
@@ -391,7 +394,7 @@ class ImportedReadTest extends OnLocalMount {
       int length = (int) Math.min(128 << 10, version.size() - offset);
       ByteBuffer data = ByteBuffer.allocate(128 << 10);
       try {
-        vfs.read(reader.handle, offset, data);
+        vfs.reads().read(reader.handle, offset, data);
       } catch (ErrorCodeException e) {
         assertThat(e.errorCode()).as(e.getMessage()).isEqualTo(ErrorCode.ESTALE);
         assertThat(keepsVersions).isFalse();

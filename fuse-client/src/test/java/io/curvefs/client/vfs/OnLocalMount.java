@@ -3,7 +3,6 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -83,25 +82,25 @@ abstract class OnLocalMount {
   }
 
   void write(InodeId parent, String file, ByteBuffer content) throws IOException {
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
-    vfs.write(opened.handle(), 0, content);
-    vfs.flush(opened.handle());
-    vfs.release(opened.handle());
+    OpenResult opened = vfs.handles().createOpen(CALLER, parent, name(file), 0644);
+    vfs.writes().write(opened.handle(), 0, content);
+    vfs.writes().flush(opened.handle());
+    vfs.handles().release(opened.handle());
   }
 
   static ByteBuffer read(Vfs vfs, InodeId inode, long offset, int length) throws IOException {
-    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
+    OpenResult opened = vfs.handles().open(inode, OpenMode.READ);
     try {
       ByteBuffer dst = ByteBuffer.allocate(length);
       while (dst.hasRemaining()) {
-        int count = vfs.read(opened.handle(), offset + dst.position(), dst);
+        int count = vfs.reads().read(opened.handle(), offset + dst.position(), dst);
         if (count == 0) {
           break;
         }
       }
       return dst.flip();
     } finally {
-      vfs.release(opened.handle());
+      vfs.handles().release(opened.handle());
     }
   }
 }

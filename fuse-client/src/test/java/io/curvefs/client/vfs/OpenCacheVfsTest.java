@@ -79,32 +79,32 @@ class OpenCacheVfsTest {
 
   private static InodeId write(LocalMount by, InodeId directory, String content)
       throws IOException {
-    Vfs.OpenResult opened = by.vfs.createOpen(CALLER, directory, NAME, 0644);
-    InodeId inode = by.vfs.inodeOf(opened.handle());
+    OpenResult opened = by.vfs.handles().createOpen(CALLER, directory, NAME, 0644);
+    InodeId inode = by.vfs.handles().inodeOf(opened.handle());
     put(by, opened.handle(), content);
     return inode;
   }
 
   private static void overwrite(LocalMount by, InodeId inode, String content) throws IOException {
-    put(by, by.vfs.open(inode, Vfs.OpenMode.WRITE).handle(), content);
+    put(by, by.vfs.handles().open(inode, OpenMode.WRITE).handle(), content);
   }
 
   private static void put(LocalMount by, long handle, String content) throws IOException {
-    by.vfs.write(handle, 0, ByteString.copyFromUtf8(content).asReadOnlyByteBuffer());
-    by.vfs.flush(handle);
-    by.vfs.release(handle);
+    by.vfs.writes().write(handle, 0, ByteString.copyFromUtf8(content).asReadOnlyByteBuffer());
+    by.vfs.writes().flush(handle);
+    by.vfs.handles().release(handle);
   }
 
   private static String read(LocalMount by, InodeId inode) throws IOException {
-    long handle = by.vfs.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = by.vfs.handles().open(inode, OpenMode.READ).handle();
     String content = read(by, handle);
-    by.vfs.release(handle);
+    by.vfs.handles().release(handle);
     return content;
   }
 
   private static String read(LocalMount by, long handle) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(100);
-    by.vfs.read(handle, 0, dst);
+    by.vfs.reads().read(handle, 0, dst);
     return ByteString.copyFrom(dst.flip()).toStringUtf8();
   }
 
@@ -136,13 +136,13 @@ class OpenCacheVfsTest {
     Crowd.make(
         names.size(),
         i -> {
-          Vfs.OpenResult opened = other.vfs.createOpen(CALLER, root, names.get(i), 0644);
+          OpenResult opened = other.vfs.handles().createOpen(CALLER, root, names.get(i), 0644);
           put(other, opened.handle(), names.get(i).toStringUtf8());
         });
     Collections.shuffle(names, new Random(1));
 
     for (ByteString name : names) {
-      assertThat(read(mount, mount.vfs.lookup(root, name))).isEqualTo(name.toStringUtf8());
+      assertThat(read(mount, mount.vfs.paths().child(root, name))).isEqualTo(name.toStringUtf8());
     }
     assertThat(mount.requests("LOOKUP")).as("then the directory is listed").isLessThan(30);
     assertThat(mount.requests("LIST_DIRECTORY")).isLessThan(5);
@@ -156,13 +156,14 @@ class OpenCacheVfsTest {
     write(other, root, "one");
     for (int i = 0; i < 20; i++) {
       ByteString absent = ByteString.copyFromUtf8("absent" + i);
-      assertThatThrownBy(() -> mount.vfs.lookup(root, absent))
+      assertThatThrownBy(() -> mount.vfs.paths().child(root, absent))
           .isInstanceOfSatisfying(
               ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     }
     ByteString late = ByteString.copyFromUtf8("late");
-    other.vfs.release(other.vfs.createOpen(CALLER, root, late, 0644).handle());
-    assertThat(mount.vfs.attributes(mount.vfs.lookup(root, late)).isRegular()).isTrue();
+    other.vfs.handles().release(other.vfs.handles().createOpen(CALLER, root, late, 0644).handle());
+    assertThat(mount.vfs.attributes().get(mount.vfs.paths().child(root, late)).isRegular())
+        .isTrue();
   }
 
   @Test
@@ -181,10 +182,13 @@ class OpenCacheVfsTest {
             });
     try {
       for (int i = 0; i < 300; i++) {
-        mount.vfs.release(mount.vfs.createOpen(CALLER, root, NAME, 0644).handle());
-        mount.vfs.unlink(root, NAME);
+        mount
+            .vfs
+            .handles()
+            .release(mount.vfs.handles().createOpen(CALLER, root, NAME, 0644).handle());
+        mount.vfs.entries().unlink(root, NAME);
         for (int look = 0; look < 3; look++) {
-          assertThatThrownBy(() -> mount.vfs.lookup(root, NAME))
+          assertThatThrownBy(() -> mount.vfs.paths().child(root, NAME))
               .isInstanceOf(ErrorCodeException.class);
         }
       }
@@ -234,30 +238,30 @@ class OpenCacheVfsTest {
   @Test
   void a_file_removed_here_stays_readable_to_who_holds_it_open() throws IOException {
     InodeId inode = knownAndClosed("one");
-    long handle = mount.vfs.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
     assertThat(mount.requests("OPEN")).isEqualTo(1);
 
-    mount.vfs.unlink(root, NAME);
+    mount.vfs.entries().unlink(root, NAME);
     assertThat(mount.namespace.freshAttributes(inode).nlink()).isZero();
     assertThat(read(mount, handle)).isEqualTo("one");
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
   }
 
   @Test
   void a_file_removed_elsewhere_stays_readable_once_the_open_was_told() throws IOException {
     InodeId inode = knownAndClosed("one");
-    long handle = mount.vfs.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
     mount.meta.opens().reportNow();
 
-    other.vfs.unlink(root, NAME);
+    other.vfs.entries().unlink(root, NAME);
     assertThat(read(mount, handle)).isEqualTo("one");
     assertThat(other.namespace.freshAttributes(inode).nlink()).isZero();
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
   }
 
   private static String readUnopened(LocalMount by, InodeId inode, int bytes) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(bytes);
-    by.vfs.readUnopened(inode, 0, dst);
+    by.vfs.reads().readUnopened(inode, 0, dst);
     return ByteString.copyFrom(dst.flip()).toStringUtf8();
   }
 
@@ -272,7 +276,7 @@ class OpenCacheVfsTest {
     assertThat(mount.vfs.openHandles()).isZero();
 
     readUnopened(mount, inode, 2);
-    mount.vfs.closeUnopened();
+    mount.vfs.reads().closeUnopened();
     assertThat(mount.vfs.openHandles()).isZero();
     assertThat(mount.requests("OPEN")).isEqualTo(1);
   }
@@ -285,13 +289,13 @@ class OpenCacheVfsTest {
     readUnopened(mount, inode, 100);
 
     mount.namespace.freshAttributes(inode);
-    mount.vfs.attributes(inode);
+    mount.vfs.attributes().get(inode);
     assertThat(stale).as("nothing has changed").isEmpty();
 
     overwrite(other, inode, "TWO");
     mount.namespace.freshAttributes(inode);
-    mount.vfs.attributes(inode);
-    mount.vfs.attributes(inode);
+    mount.vfs.attributes().get(inode);
+    mount.vfs.attributes().get(inode);
     assertThat(stale).containsExactly(inode);
     assertThat(readUnopened(mount, inode, 100)).isEqualTo("TWO");
 

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
@@ -30,7 +29,8 @@ class OpenDirectoriesTest extends OnLocalMount {
   @Test
   void a_large_directory_is_listed_in_pages_and_its_stats_ask_nothing() throws Exception {
     int count = PAGES_AND_MORE;
-    Crowd.make(count, i -> vfs.make(CALLER, root, name("file-" + i), FileType.REGULAR, 0644, 0));
+    Crowd.make(
+        count, i -> vfs.entries().make(CALLER, root, name("file-" + i), FileType.REGULAR, 0644, 0));
     mount.dropCaches();
     double before = mount.requests("LIST_DIRECTORY");
     long handle = vfs.directories().open(root);
@@ -60,7 +60,7 @@ class OpenDirectoriesTest extends OnLocalMount {
     assertThat(mount.requests("LIST_DIRECTORY") - before)
         .isEqualTo(Math.ceil(count / (double) MetadataReader.LIST_PAGE));
     for (ByteString entry : names.subList(2, names.size())) {
-      Attributes attributes = vfs.attributes(vfs.lookup(root, entry));
+      Attributes attributes = vfs.attributes().get(vfs.paths().child(root, entry));
       assertThat(attributes.mode()).isEqualTo(0644);
     }
     assertThat(mount.requests("LOOKUP") + mount.requests("GET_INODES") - others).isZero();
@@ -93,7 +93,8 @@ class OpenDirectoriesTest extends OnLocalMount {
   }
 
   private void makeNumbered(int count) throws Exception {
-    Crowd.make(count, i -> vfs.make(CALLER, root, numbered(i), FileType.REGULAR, 0644, 0));
+    Crowd.make(
+        count, i -> vfs.entries().make(CALLER, root, numbered(i), FileType.REGULAR, 0644, 0));
   }
 
   private static ByteString numbered(int number) {
@@ -119,8 +120,9 @@ class OpenDirectoriesTest extends OnLocalMount {
         changed.size(),
         i -> {
           int number = changed.get(i);
-          vfs.unlink(root, numbered(number));
-          vfs.make(CALLER, root, name("f-%06d-new".formatted(number)), FileType.REGULAR, 0644, 0);
+          vfs.entries().unlink(root, numbered(number));
+          vfs.entries()
+              .make(CALLER, root, name("f-%06d-new".formatted(number)), FileType.REGULAR, 0644, 0);
         });
 
     List<Integer> seeks =
@@ -155,7 +157,7 @@ class OpenDirectoriesTest extends OnLocalMount {
         break;
       }
       List<ByteString> found = List.copyOf(some.keySet());
-      Crowd.make(found.size(), i -> vfs.unlink(root, found.get(i)));
+      Crowd.make(found.size(), i -> vfs.entries().unlink(root, found.get(i)));
       names.addAll(found);
       at = some.values().stream().mapToLong(Long::longValue).max().orElseThrow();
     }
@@ -169,22 +171,25 @@ class OpenDirectoriesTest extends OnLocalMount {
 
   @Test
   void a_directory_that_another_mount_has_removed_is_stale_and_not_empty() throws IOException {
-    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
+    InodeId directory =
+        vfs.entries().make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
     write(directory, "f", random(1, 10));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      other.vfs.unlink(directory, name("f"));
-      other.vfs.removeDirectory(root, name("d"));
+      other.vfs.entries().unlink(directory, name("f"));
+      other.vfs.entries().removeDirectory(root, name("d"));
     }
     assertThat(refusal(() -> vfs.directories().open(directory))).isEqualTo(ErrorCode.ESTALE);
-    assertThat(refusal(() -> vfs.unlink(directory, name("f")))).isEqualTo(ErrorCode.ESTALE);
+    assertThat(refusal(() -> vfs.entries().unlink(directory, name("f"))))
+        .isEqualTo(ErrorCode.ESTALE);
     mount.dropCaches();
     assertThat(refusal(() -> vfs.directories().open(directory))).isEqualTo(ErrorCode.ESTALE);
   }
 
   @Test
   void a_directory_that_was_removed_here_lists_as_empty_to_who_works_in_it() throws IOException {
-    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
-    vfs.removeDirectory(root, name("d"));
+    InodeId directory =
+        vfs.entries().make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
+    vfs.entries().removeDirectory(root, name("d"));
     long handle = vfs.directories().open(directory);
     List<String> names = new ArrayList<>();
     vfs.directories().read(handle, 0, (name, inode, type, next) -> names.add(name.toStringUtf8()));

@@ -84,7 +84,7 @@ class PinnedNamesTest {
   }
 
   private Attributes make(InodeId parent, String entry, FileType type) throws IOException {
-    return reader.vfs.make(CALLER, parent, name(entry), type, 0755, 0);
+    return reader.vfs.entries().make(CALLER, parent, name(entry), type, 0755, 0);
   }
 
   /** Makes a directory whose changes are transactions, because it is not in its parent's group. */
@@ -104,7 +104,7 @@ class PinnedNamesTest {
   private static Duration timeout(LocalMount mount, String entry, int seconds) throws IOException {
     Timestamp now =
         Timestamp.newBuilder()
-            .setSeconds(mount.vfs.attributes(ROOT).ctimeSeconds() + seconds)
+            .setSeconds(mount.vfs.attributes().get(ROOT).ctimeSeconds() + seconds)
             .build();
     Attributes child = mount.vfs.paths().lookup(ROOT, name(entry));
     return mount.vfs.paths().entryTimeouts(ROOT, now, false).grant(name(entry), child);
@@ -134,11 +134,11 @@ class PinnedNamesTest {
     String removed = directoryInAnotherGroup();
     String moved = directoryInAnotherGroup();
     InodeId target = make(ROOT, "target", FileType.DIRECTORY).id();
-    VfsRenameAndLink renames = writer.vfs.renames();
+    EntryOperations renames = writer.vfs.entries();
     Map<String, LocalCluster.Work<IOException>> changes =
         Map.of(
             "removed",
-            () -> writer.vfs.unlink(ROOT, name("removed")),
+            () -> writer.vfs.entries().unlink(ROOT, name("removed")),
             "renamed",
             () -> renames.rename(ROOT, name("renamed"), ROOT, name("elsewhere")),
             "replaced",
@@ -146,7 +146,7 @@ class PinnedNamesTest {
             "exchanged",
             () -> renames.exchange(ROOT, name("other"), ROOT, name("exchanged")),
             removed,
-            () -> writer.vfs.removeDirectory(ROOT, name(removed)),
+            () -> writer.vfs.entries().removeDirectory(ROOT, name(removed)),
             moved,
             () -> renames.rename(ROOT, name(moved), target, name(moved)));
     long expiry = pin(changes.keySet().toArray(String[]::new));
@@ -177,11 +177,11 @@ class PinnedNamesTest {
     String directory = directoryInAnotherGroup();
     pin("own", "kept", directory);
     double before = cluster.nameWaits();
-    reader.vfs.removeDirectory(ROOT, name(directory));
-    reader.vfs.unlink(ROOT, name("own"));
-    writer.vfs.unlink(ROOT, name("unused"));
-    writer.vfs.renames().link(kept, ROOT, name("second"));
-    writer.vfs.setAttributes(SetAttributes.newBuilder().setInode(kept.value()).setMode(0600));
+    reader.vfs.entries().removeDirectory(ROOT, name(directory));
+    reader.vfs.entries().unlink(ROOT, name("own"));
+    writer.vfs.entries().unlink(ROOT, name("unused"));
+    writer.vfs.entries().link(kept, ROOT, name("second"));
+    writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(kept.value()).setMode(0600));
     assertThat(cluster.nameWaits()).isEqualTo(before);
   }
 
@@ -189,9 +189,9 @@ class PinnedNamesTest {
   void a_name_stays_pinned_after_a_recall_and_after_a_rename_by_its_own_mount() throws Exception {
     InodeId file = make(ROOT, "file", FileType.REGULAR).id();
     long expiry = pin("file");
-    reader.vfs.renames().rename(ROOT, name("file"), ROOT, name("moved"));
-    writer.vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0600));
-    writer.vfs.unlink(ROOT, name("moved"));
+    reader.vfs.entries().rename(ROOT, name("file"), ROOT, name("moved"));
+    writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setMode(0600));
+    writer.vfs.entries().unlink(ROOT, name("moved"));
     assertThat(System.nanoTime()).isGreaterThan(expiry);
   }
 
@@ -203,7 +203,7 @@ class PinnedNamesTest {
     reader.meta.detach();
     reader.crash();
     reader = new LocalMount(cluster, fileSystem, DEFAULTS, left);
-    writer.vfs.unlink(ROOT, name("file"));
+    writer.vfs.entries().unlink(ROOT, name("file"));
     assertThat(System.nanoTime()).isGreaterThan(expiry);
   }
 
@@ -212,7 +212,7 @@ class PinnedNamesTest {
     make(ROOT, "file", FileType.REGULAR);
     long expiry = pin("file");
     cluster.running().forEach(server -> cluster.server(server).transferLeadership());
-    writer.vfs.unlink(ROOT, name("file"));
+    writer.vfs.entries().unlink(ROOT, name("file"));
     assertThat(System.nanoTime()).isGreaterThan(expiry);
   }
 
@@ -247,7 +247,7 @@ class PinnedNamesTest {
             MountState.inMemory())) {
       assertThat(timeout(mount, "file", 0)).hasSeconds(fileSeconds);
       assertThat(timeout(mount, "directory", 0)).hasSeconds(directorySeconds);
-      writer.vfs.renames().rename(ROOT, name("file"), ROOT, name("moved"));
+      writer.vfs.entries().rename(ROOT, name("file"), ROOT, name("moved"));
       if (fileSeconds == 0) {
         assertThat(refusal(() -> timeout(mount, "file", 0))).isEqualTo(ErrorCode.ENOENT);
       }

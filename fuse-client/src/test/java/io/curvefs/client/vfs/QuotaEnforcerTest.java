@@ -16,7 +16,7 @@ class QuotaEnforcerTest extends OnLocalMount {
   private InodeId tree;
 
   private InodeId make(InodeId parent, String name, FileType type) throws IOException {
-    return vfs.make(CALLER, parent, name(name), type, 0755, 0).id();
+    return vfs.entries().make(CALLER, parent, name(name), type, 0755, 0).id();
   }
 
   private void limit(Quota.Builder quota) throws IOException {
@@ -42,34 +42,34 @@ class QuotaEnforcerTest extends OnLocalMount {
 
     vfs.invalidateCaches();
 
-    assertThat(refusal(() -> vfs.renames().rename(root, name("big"), tree, name("big"))))
+    assertThat(refusal(() -> vfs.entries().rename(root, name("big"), tree, name("big"))))
         .isEqualTo(ErrorCode.EDQUOT);
   }
 
   @Test
   void a_write_to_a_forgotten_file_is_held_to_its_quota() throws IOException {
     limit(Quota.newBuilder().setBytesMax(100));
-    long file = vfs.createOpen(CALLER, tree, name("file"), 0644).handle();
+    long file = vfs.handles().createOpen(CALLER, tree, name("file"), 0644).handle();
 
     vfs.invalidateCaches();
 
-    ErrorCode refusal = refusal(() -> vfs.write(file, 0, random(1, 101)));
-    vfs.release(file);
+    ErrorCode refusal = refusal(() -> vfs.writes().write(file, 0, random(1, 101)));
+    vfs.handles().release(file);
     assertThat(refusal).isEqualTo(ErrorCode.EDQUOT);
   }
 
   @Test
   void uncommitted_bytes_of_a_forgotten_file_still_count() throws IOException {
     limit(Quota.newBuilder().setBytesMax(100));
-    long first = vfs.createOpen(CALLER, tree, name("first"), 0644).handle();
-    vfs.write(first, 0, random(1, 60));
+    long first = vfs.handles().createOpen(CALLER, tree, name("first"), 0644).handle();
+    vfs.writes().write(first, 0, random(1, 60));
 
     vfs.invalidateCaches();
 
-    long second = vfs.createOpen(CALLER, tree, name("second"), 0644).handle();
-    ErrorCode refusal = refusal(() -> vfs.write(second, 0, random(2, 60)));
-    vfs.release(first);
-    vfs.release(second);
+    long second = vfs.handles().createOpen(CALLER, tree, name("second"), 0644).handle();
+    ErrorCode refusal = refusal(() -> vfs.writes().write(second, 0, random(2, 60)));
+    vfs.handles().release(first);
+    vfs.handles().release(second);
     assertThat(refusal).isEqualTo(ErrorCode.EDQUOT);
   }
 }

@@ -72,31 +72,31 @@ class ReadPathTest {
 
   private static InodeId write(Vfs vfs, InodeId parent, String file, ByteBuffer content)
       throws IOException {
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
+    OpenResult opened = vfs.handles().createOpen(CALLER, parent, name(file), 0644);
     try {
       while (content.hasRemaining()) {
         ByteBuffer some = content.slice();
         some.limit(Math.min(some.remaining(), 128 << 10));
         int count = some.remaining();
-        vfs.write(opened.handle(), content.position(), some);
+        vfs.writes().write(opened.handle(), content.position(), some);
         content.position(content.position() + count);
       }
-      vfs.flush(opened.handle());
-      return vfs.inodeOf(opened.handle());
+      vfs.writes().flush(opened.handle());
+      return vfs.handles().inodeOf(opened.handle());
     } finally {
-      vfs.release(opened.handle());
+      vfs.handles().release(opened.handle());
     }
   }
 
   /** As the kernel reads a file from beginning to end. */
   private static ByteBuffer readAll(Vfs vfs, InodeId inode, int length) throws IOException {
-    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
+    OpenResult opened = vfs.handles().open(inode, OpenMode.READ);
     try {
       ByteBuffer all = ByteBuffer.allocate(length);
       while (all.hasRemaining()) {
         ByteBuffer some = all.slice();
         some.limit(Math.min(some.remaining(), 128 << 10));
-        int count = vfs.read(opened.handle(), all.position(), some);
+        int count = vfs.reads().read(opened.handle(), all.position(), some);
         if (count == 0) {
           break;
         }
@@ -104,7 +104,7 @@ class ReadPathTest {
       }
       return all.flip();
     } finally {
-      vfs.release(opened.handle());
+      vfs.handles().release(opened.handle());
     }
   }
 
@@ -113,7 +113,11 @@ class ReadPathTest {
     InodeId[] files = new InodeId[count];
     try (LocalMount writer = new LocalMount(cluster, fileSystem)) {
       InodeId directory =
-          writer.vfs.make(CALLER, InodeId.ROOT, name("d"), FileType.DIRECTORY, 0755, 0).id();
+          writer
+              .vfs
+              .entries()
+              .make(CALLER, InodeId.ROOT, name("d"), FileType.DIRECTORY, 0755, 0)
+              .id();
       Crowd.make(
           count,
           i -> files[i] = write(writer.vfs, directory, "f%05d".formatted(i), content(i, bytes)));
@@ -128,7 +132,7 @@ class ReadPathTest {
 
   private static List<InodeId> list(Vfs vfs) throws IOException {
     List<InodeId> found = new ArrayList<>();
-    long handle = vfs.directories().open(vfs.lookup(InodeId.ROOT, name("d")));
+    long handle = vfs.directories().open(vfs.paths().child(InodeId.ROOT, name("d")));
     vfs.directories()
         .read(
             handle,
@@ -193,9 +197,9 @@ class ReadPathTest {
     Collections.shuffle(files, new Random(2));
     try (LocalMount mount = mount(UnaryOperator.identity())) {
       for (int i = 0; i < files.size(); i++) {
-        Vfs.OpenResult opened = mount.vfs.open(files.get(i), Vfs.OpenMode.READ);
-        mount.vfs.read(opened.handle(), i % 2 * 3L * MIB, ByteBuffer.allocate(4096));
-        mount.vfs.release(opened.handle());
+        OpenResult opened = mount.vfs.handles().open(files.get(i), OpenMode.READ);
+        mount.vfs.reads().read(opened.handle(), i % 2 * 3L * MIB, ByteBuffer.allocate(4096));
+        mount.vfs.handles().release(opened.handle());
       }
       assertThat(mount.objects.metrics().snapshot().bytesReceived())
           .isEqualTo(files.size() * 4096L);
@@ -207,7 +211,7 @@ class ReadPathTest {
       throws Exception {
     InodeId file = smallFiles(1, 4 * MIB).get(0);
     try (LocalMount mount = mount(UnaryOperator.identity())) {
-      Vfs.OpenResult opened = mount.vfs.open(file, Vfs.OpenMode.READ);
+      OpenResult opened = mount.vfs.handles().open(file, OpenMode.READ);
       CyclicBarrier together = new CyclicBarrier(32);
       List<Callable<ByteBuffer>> readers = new ArrayList<>();
       for (int i = 0; i < 32; i++) {
@@ -216,7 +220,7 @@ class ReadPathTest {
             () -> {
               ByteBuffer dst = ByteBuffer.allocate(4096);
               together.await(60, TimeUnit.SECONDS);
-              mount.vfs.read(opened.handle(), offset, dst);
+              mount.vfs.reads().read(opened.handle(), offset, dst);
               return dst.flip();
             });
       }
@@ -228,7 +232,7 @@ class ReadPathTest {
         int offset = (i * 37 % 32) * (128 << 10) + 5000;
         assertThat(read.get(i).get()).isEqualTo(whole.slice(offset, 4096));
       }
-      mount.vfs.release(opened.handle());
+      mount.vfs.handles().release(opened.handle());
 
       assertThat(gets(mount)).isLessThanOrEqualTo(32);
       assertThat(mount.objects.metrics().snapshot().bytesReceived())
@@ -251,7 +255,7 @@ class ReadPathTest {
             160 * MIB,
             32 * MIB,
             UnaryOperator.identity())) {
-      Vfs.OpenResult opened = mount.vfs.open(file, Vfs.OpenMode.READ);
+      OpenResult opened = mount.vfs.handles().open(file, OpenMode.READ);
       List<Callable<Boolean>> readers = new ArrayList<>();
       for (int i = 0; i < 4; i++) {
         int from = i * part;
@@ -260,7 +264,7 @@ class ReadPathTest {
               ByteBuffer dst = ByteBuffer.allocate(128 << 10);
               for (int at = from; at < from + part; at += dst.capacity()) {
                 dst.clear();
-                mount.vfs.read(opened.handle(), at, dst);
+                mount.vfs.reads().read(opened.handle(), at, dst);
                 if (!dst.flip().equals(whole.slice(at, dst.capacity()))) {
                   return false;
                 }
@@ -273,7 +277,7 @@ class ReadPathTest {
         assertThat(right.get()).isTrue();
       }
       threads.shutdown();
-      mount.vfs.release(opened.handle());
+      mount.vfs.handles().release(opened.handle());
 
       // A stream that starts inside the file is read in ranges until it is longer than a record.
       assertThat(gets(mount)).isLessThanOrEqualTo(16 + 3 * 7);

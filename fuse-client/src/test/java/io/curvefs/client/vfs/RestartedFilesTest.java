@@ -96,8 +96,8 @@ class RestartedFilesTest {
       cluster.createFileSystem(fileSystem);
     }
     start(MountState.inMemory());
-    handle = vfs.createOpen(CALLER, vfs.root(), name("file"), 0644).handle();
-    file = vfs.inodeOf(handle);
+    handle = vfs.handles().createOpen(CALLER, vfs.root(), name("file"), 0644).handle();
+    file = vfs.handles().inodeOf(handle);
   }
 
   private void start(MountState state) throws IOException {
@@ -148,12 +148,12 @@ class RestartedFilesTest {
   }
 
   private void writePart(long through, int part) throws IOException {
-    vfs.write(through, (long) part * PART, CONTENT.slice(part * PART, PART));
+    vfs.writes().write(through, (long) part * PART, CONTENT.slice(part * PART, PART));
   }
 
   private void close(long closed) throws IOException {
-    vfs.flushOnClose(closed);
-    vfs.release(closed);
+    vfs.writes().flushOnClose(closed);
+    vfs.handles().release(closed);
   }
 
   private void assertHasParts(int parts) throws IOException {
@@ -162,28 +162,28 @@ class RestartedFilesTest {
 
   private void assertFails(long writer) {
     assertThat(refusal(() -> writePart(writer, 2))).isEqualTo(ErrorCode.EIO);
-    assertThat(refusal(() -> vfs.flush(writer))).isEqualTo(ErrorCode.EIO);
-    assertThat(refusal(() -> vfs.flushOnClose(writer))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.writes().flush(writer))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.writes().flushOnClose(writer))).isEqualTo(ErrorCode.EIO);
   }
 
   @ParameterizedTest
   @EnumSource
   void dirty_data_survives_an_upgrade_and_flushed_data_a_crash(Storage kind) throws IOException {
     mount(kind);
-    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
+    long reader = vfs.handles().open(file, OpenMode.READ).handle();
     writePart(handle, 0);
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
     upgrade();
     writePart(handle, 1);
-    vfs.flush(handle);
+    vfs.writes().flush(handle);
     crash();
     writePart(handle, 2);
     close(handle);
 
     ByteBuffer seen = ByteBuffer.allocate(4 * PART);
-    vfs.read(reader, 0, seen);
+    vfs.reads().read(reader, 0, seen);
     assertThat(seen.flip()).isEqualTo(CONTENT);
-    assertThat(vfs.attributes(file).mode()).isEqualTo(0755);
+    assertThat(vfs.attributes().get(file).mode()).isEqualTo(0755);
     close(reader);
     crash();
     assertThat(vfs.openHandles()).isZero();
@@ -194,11 +194,11 @@ class RestartedFilesTest {
   @EnumSource
   void writers_of_a_file_that_lost_data_fail_in_all_later_workers(Storage kind) throws IOException {
     mount(kind);
-    long idleWriter = vfs.open(file, Vfs.OpenMode.WRITE).handle();
-    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
-    long ofOtherFile = vfs.createOpen(CALLER, vfs.root(), name("other"), 0644).handle();
+    long idleWriter = vfs.handles().open(file, OpenMode.WRITE).handle();
+    long reader = vfs.handles().open(file, OpenMode.READ).handle();
+    long ofOtherFile = vfs.handles().createOpen(CALLER, vfs.root(), name("other"), 0644).handle();
     writePart(handle, 0);
-    vfs.flush(handle);
+    vfs.writes().flush(handle);
     writePart(handle, 1);
     crash();
 
@@ -206,11 +206,11 @@ class RestartedFilesTest {
       assertFails(handle);
       assertFails(idleWriter);
       assertThat(
-              refusal(() -> vfs.renames().rename(vfs.root(), name("file"), vfs.root(), name("b"))))
+              refusal(() -> vfs.entries().rename(vfs.root(), name("file"), vfs.root(), name("b"))))
           .isEqualTo(ErrorCode.EIO);
-      assertThat(vfs.read(reader, 0, ByteBuffer.allocate(4 * PART))).isEqualTo(PART);
-      vfs.flushOnClose(reader);
-      assertThat(refusal(() -> vfs.flush(reader))).isEqualTo(ErrorCode.EIO);
+      assertThat(vfs.reads().read(reader, 0, ByteBuffer.allocate(4 * PART))).isEqualTo(PART);
+      vfs.writes().flushOnClose(reader);
+      assertThat(refusal(() -> vfs.writes().flush(reader))).isEqualTo(ErrorCode.EIO);
       List<InodeId> invalidated = new ArrayList<>();
       vfs.resume(invalidated::add);
       assertThat(invalidated).containsExactly(file);
@@ -219,7 +219,7 @@ class RestartedFilesTest {
     writePart(ofOtherFile, 0);
     close(ofOtherFile);
 
-    long reopened = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    long reopened = vfs.handles().open(file, OpenMode.WRITE).handle();
     crash();
     writePart(reopened, 1);
     close(reopened);
@@ -233,12 +233,12 @@ class RestartedFilesTest {
     writePart(handle, 0);
     vfs.refuseWrites();
     assertThat(refusal(() -> writePart(handle, 1))).isEqualTo(ErrorCode.EROFS);
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setMode(0755));
     assertThat(data.flushAll()).isEmpty();
     crash();
     close(handle);
     assertHasParts(1);
-    assertThat(vfs.attributes(file).mode()).isEqualTo(0755);
+    assertThat(vfs.attributes().get(file).mode()).isEqualTo(0755);
   }
 
   @ParameterizedTest
@@ -267,16 +267,16 @@ class RestartedFilesTest {
   /** Loses the file's second part, and returns a handle that was open for reading before. */
   private long loseAppend(Storage kind) throws IOException {
     mount(kind);
-    long reader = vfs.open(file, Vfs.OpenMode.READ).handle();
+    long reader = vfs.handles().open(file, OpenMode.READ).handle();
     writePart(handle, 0);
-    vfs.flush(handle);
+    vfs.writes().flush(handle);
     writePart(handle, 1);
     crash();
     return reader;
   }
 
   private void readAllPages(long reader) throws IOException {
-    vfs.readPages(reader, 0, ByteBuffer.allocate(4 * PART));
+    vfs.reads().readPages(reader, 0, ByteBuffer.allocate(4 * PART));
   }
 
   @ParameterizedTest
@@ -284,15 +284,16 @@ class RestartedFilesTest {
   void short_page_reads_fail_after_lost_appends_until_an_open_without_writers(Storage kind)
       throws IOException {
     long reader = loseAppend(kind);
-    long later = vfs.open(file, Vfs.OpenMode.READ).handle();
-    vfs.readPages(reader, 0, ByteBuffer.allocate(PART));
+    long later = vfs.handles().open(file, OpenMode.READ).handle();
+    vfs.reads().readPages(reader, 0, ByteBuffer.allocate(PART));
     assertThat(refusal(() -> readAllPages(reader))).isEqualTo(ErrorCode.EIO);
-    vfs.release(reader);
-    vfs.release(handle);
+    vfs.handles().release(reader);
+    vfs.handles().release(handle);
     upgrade();
     assertThat(refusal(() -> readAllPages(later))).isEqualTo(ErrorCode.EIO);
 
-    assertThat(vfs.hasStaleLength(vfs.open(file, Vfs.OpenMode.READ).handle())).isFalse();
+    assertThat(vfs.reads().hasStaleLength(vfs.handles().open(file, OpenMode.READ).handle()))
+        .isFalse();
     crash();
     readAllPages(later);
   }
@@ -300,22 +301,22 @@ class RestartedFilesTest {
   @Test
   void only_an_append_at_the_right_offset_confirms_the_length() throws IOException {
     long reader = loseAppend(Storage.BUCKET);
-    long appender = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    long appender = vfs.handles().open(file, OpenMode.WRITE).handle();
     writePart(appender, 1);
-    vfs.onAppended(appender, 3L * PART, 2L * PART);
-    assertThat(vfs.hasStaleLength(reader)).isTrue();
-    vfs.write(appender, 2L * PART, ByteBuffer.allocate(1));
-    vfs.onAppended(appender, 2L * PART + 1, 2L * PART + 1);
-    assertThat(vfs.hasStaleLength(reader)).isFalse();
+    vfs.writes().onAppended(appender, 3L * PART, 2L * PART);
+    assertThat(vfs.reads().hasStaleLength(reader)).isTrue();
+    vfs.writes().write(appender, 2L * PART, ByteBuffer.allocate(1));
+    vfs.writes().onAppended(appender, 2L * PART + 1, 2L * PART + 1);
+    assertThat(vfs.reads().hasStaleLength(reader)).isFalse();
   }
 
   @Test
   void a_truncate_confirms_the_length_and_a_lost_overwrite_keeps_it() throws IOException {
     long reader = loseAppend(Storage.BUCKET);
-    long writer = vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    long writer = vfs.handles().open(file, OpenMode.WRITE).handle();
     writePart(writer, 2);
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(PART));
-    assertThat(vfs.hasStaleLength(reader)).isFalse();
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(PART));
+    assertThat(vfs.reads().hasStaleLength(reader)).isFalse();
     writePart(writer, 0);
     crash();
     assertFails(writer);
@@ -329,7 +330,7 @@ class RestartedFilesTest {
     vfs.setAttributeInvalidator(invalidated::add);
     writePart(handle, 0);
     data.close(); // drops dirty data
-    assertThat(vfs.hasStaleLength(handle)).isTrue();
+    assertThat(vfs.reads().hasStaleLength(handle)).isTrue();
     assertThat(invalidated).containsExactly(file);
   }
 
@@ -340,13 +341,17 @@ class RestartedFilesTest {
     // A file that is deleted in spite of its handle, as after the session has expired
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       InodeId gone =
-          other.vfs.make(CALLER, vfs.root(), name("gone"), FileType.REGULAR, 0644, 0).id();
-      other.vfs.unlink(vfs.root(), name("gone"));
+          other
+              .vfs
+              .entries()
+              .make(CALLER, vfs.root(), name("gone"), FileType.REGULAR, 0644, 0)
+              .id();
+      other.vfs.entries().unlink(vfs.root(), name("gone"));
       vfs.state().add(RecordKind.FILE_HANDLE, gone.value(), 77, 0, 1);
     }
     upgrade();
     writePart(77, 0);
-    assertThat(refusal(() -> vfs.flush(77))).isNotNull();
+    assertThat(refusal(() -> vfs.writes().flush(77))).isNotNull();
     upgrade();
     assertFails(77);
     close(handle);
@@ -355,11 +360,12 @@ class RestartedFilesTest {
   @Test
   void data_that_was_committed_in_the_background_counts_as_flushed() throws Exception {
     mount(Storage.BUCKET);
-    vfs.write(handle, 0, ByteBuffer.allocate(64 << 20)); // a whole chunk is committed at once
+    vfs.writes()
+        .write(handle, 0, ByteBuffer.allocate(64 << 20)); // a whole chunk is committed at once
     awaitThat("the commit", () -> vfs.dirtyFiles() == 0);
     crash();
     close(handle);
-    assertThat(vfs.attributes(file).length()).isEqualTo(64 << 20);
+    assertThat(vfs.attributes().get(file).length()).isEqualTo(64 << 20);
   }
 
   @Test
@@ -395,7 +401,7 @@ class RestartedFilesTest {
     writePart(handle, 0);
     upgrade();
     writePart(handle, 1);
-    vfs.flush(handle);
+    vfs.writes().flush(handle);
     crash();
     writePart(handle, 2);
     assertHasParts(3);
@@ -416,14 +422,14 @@ class RestartedFilesTest {
     mount(kind);
     writePart(handle, 0);
     vfs.state().beginRequest(8, false);
-    vfs.write(handle, vfs.appendOffset(handle, PART), CONTENT.slice(PART, PART));
-    vfs.flush(handle); // by another thread, before the reply
+    vfs.writes().write(handle, vfs.writes().appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    vfs.writes().flush(handle); // by another thread, before the reply
     crash();
 
     RequestScope resent = vfs.state().beginRequest(8, true);
-    vfs.write(handle, vfs.appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    vfs.writes().write(handle, vfs.writes().appendOffset(handle, PART), CONTENT.slice(PART, PART));
     resent.end();
-    assertThat(vfs.appendOffset(handle, PART)).isEqualTo(2 * PART);
+    assertThat(vfs.writes().appendOffset(handle, PART)).isEqualTo(2 * PART);
     close(handle);
     assertHasParts(2);
   }
@@ -448,8 +454,8 @@ class RestartedFilesTest {
     crash();
 
     ByteBuffer content = random(2, 9 << 20); // most of it goes to reserved blocks at once
-    long writer = vfs.open(file, Vfs.OpenMode.WRITE).handle();
-    vfs.write(writer, 0, content.duplicate());
+    long writer = vfs.handles().open(file, OpenMode.WRITE).handle();
+    vfs.writes().write(writer, 0, content.duplicate());
     awaitSlowly(() -> vfs.state().afterCrash().inherited(RecordKind.BLOCKS_TO_RETURN).isEmpty());
     close(writer);
     assertThat(read(vfs, file, 0, content.capacity())).isEqualTo(content);
@@ -460,17 +466,17 @@ class RestartedFilesTest {
   @Test
   void handles_are_not_reused_and_internal_ones_are_not_inherited() throws IOException {
     mount(Storage.BUCKET);
-    vfs.createOpenInternal(CALLER, vfs.root(), name("of-a-job"), 0644);
+    vfs.handles().createOpenInternal(CALLER, vfs.root(), name("of-a-job"), 0644);
     close(handle);
     crash();
     assertThat(vfs.openHandles()).isZero();
-    assertThat(vfs.open(file, Vfs.OpenMode.READ).handle()).isGreaterThan(handle + 1);
+    assertThat(vfs.handles().open(file, OpenMode.READ).handle()).isGreaterThan(handle + 1);
   }
 
   /** Opens and reads the file, and returns whether the kernel may keep its pages. */
   private boolean keepsPages() throws IOException {
-    Vfs.OpenResult opened = vfs.open(file, Vfs.OpenMode.READ);
-    vfs.read(opened.handle(), 0, ByteBuffer.allocate(1));
+    OpenResult opened = vfs.handles().open(file, OpenMode.READ);
+    vfs.reads().read(opened.handle(), 0, ByteBuffer.allocate(1));
     return opened.keepPages();
   }
 
@@ -490,9 +496,9 @@ class RestartedFilesTest {
 
     upgrade();
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      long writer = other.vfs.open(file, Vfs.OpenMode.WRITE).handle();
-      other.vfs.write(writer, 0, random(2, PART));
-      other.vfs.release(writer);
+      long writer = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+      other.vfs.writes().write(writer, 0, random(2, PART));
+      other.vfs.handles().release(writer);
     }
     assertThat(keepsPages()).isFalse();
   }
@@ -504,8 +510,8 @@ class RestartedFilesTest {
     upgrade();
     List<InodeId> invalidated = new ArrayList<>();
     vfs.setStalePageListener(invalidated::add);
-    vfs.attributes(file);
-    vfs.attributes(file);
+    vfs.attributes().get(file);
+    vfs.attributes().get(file);
     assertThat(invalidated).containsExactly(file);
   }
 
@@ -514,8 +520,8 @@ class RestartedFilesTest {
     mount(Storage.BUCKET);
     writePart(handle, 0);
     close(handle);
-    long generation = vfs.attributes(file).generation();
-    long version = vfs.attributes(file).dataVersion();
+    long generation = vfs.attributes().get(file).generation();
+    long version = vfs.attributes().get(file).dataVersion();
     vfs.state().add(RecordKind.FILE_HANDLE, file.value(), 70, generation, 1, 1, 0);
     vfs.state().add(RecordKind.FILE_HANDLE, file.value(), 71, generation, 1, 1, 1);
     vfs.state().add(RecordKind.CACHED_VERSIONS, file.value(), version, version);
@@ -523,7 +529,7 @@ class RestartedFilesTest {
     assertThat(keepsPages()).isTrue();
     assertFails(71);
     writePart(70, 1);
-    vfs.flush(70);
+    vfs.writes().flush(70);
 
     vfs.state().add(RecordKind.DIRTY_FILE, file.value());
     crash();

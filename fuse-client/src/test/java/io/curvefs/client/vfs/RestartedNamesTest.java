@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -45,7 +44,7 @@ class RestartedNamesTest extends OnLocalMount {
   }
 
   private Attributes make(String file) throws IOException {
-    return vfs.make(CALLER, root, name(file), FileType.REGULAR, 0644, 0);
+    return vfs.entries().make(CALLER, root, name(file), FileType.REGULAR, 0644, 0);
   }
 
   private static String numbered(int index) {
@@ -81,8 +80,8 @@ class RestartedNamesTest extends OnLocalMount {
           reply.keySet().stream().limit(650).toList(); // the caller's buffer is full
       listed.addAll(used);
       offset = reply.get(used.get(used.size() - 1));
-      vfs.unlink(root, name(used.get(0)));
-      vfs.unlink(root, name(used.get(used.size() - 1)));
+      vfs.entries().unlink(root, name(used.get(0)));
+      vfs.entries().unlink(root, name(used.get(used.size() - 1)));
       crash();
     }
     assertThat(listed)
@@ -93,7 +92,7 @@ class RestartedNamesTest extends OnLocalMount {
     Map<String, Long> again = list(handle, 0, PAGES_AND_MORE);
     assertThat(again).hasSizeGreaterThan(MetadataReader.LIST_PAGE).doesNotContainKey(numbered(0));
     list(handle, again.get(numbered(PAGES_AND_MORE - 2)), 1);
-    vfs.unlink(root, name(numbered(5)));
+    vfs.entries().unlink(root, name(numbered(5)));
     restart(vfs.state().afterUpgrade());
     assertThat(list(handle, again.get(numbered(9)), 1)).containsOnlyKeys(numbered(10));
 

@@ -150,18 +150,19 @@ class SessionExpiryTest {
     link.expire(session, meta.fileSystem());
     meanwhile.run();
     link.heal();
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0755));
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0755));
     assertThat(meta.session()).isNotEqualTo(session);
   }
 
   private long create(String file) throws IOException {
-    return vfs.createOpen(CALLER, ROOT, name(file), 0644).handle();
+    return vfs.handles().createOpen(CALLER, ROOT, name(file), 0644).handle();
   }
 
   private long openElsewhere(String file) throws IOException {
     return other
         .vfs
-        .open(other.namespace.fetchChild(ROOT, name(file)), Vfs.OpenMode.WRITE)
+        .handles()
+        .open(other.namespace.fetchChild(ROOT, name(file)), OpenMode.WRITE)
         .handle();
   }
 
@@ -217,52 +218,55 @@ class SessionExpiryTest {
   @EnumSource
   void changes_in_flight_are_applied_exactly_once(Loss loss) throws Exception {
     long handle = expiring(change(KindCase.CREATE), loss, NOTHING, () -> create("file"));
-    InodeId file = vfs.inodeOf(handle);
+    InodeId file = vfs.handles().inodeOf(handle);
     expiring(
         KindCase.CREATE,
         loss,
-        () -> vfs.make(CALLER, ROOT, name("dir"), FileType.DIRECTORY, 0755, 0));
+        () -> vfs.entries().make(CALLER, ROOT, name("dir"), FileType.DIRECTORY, 0755, 0));
     InodeId dir = other.namespace.fetchChild(ROOT, name("dir"));
-    expiring(KindCase.CREATE, loss, () -> vfs.symlink(CALLER, ROOT, name("soft"), name("file")));
-    expiring(KindCase.LINK, loss, () -> vfs.renames().link(file, dir, name("hard")));
+    expiring(
+        KindCase.CREATE,
+        loss,
+        () -> vfs.entries().symlink(CALLER, ROOT, name("soft"), name("file")));
+    expiring(KindCase.LINK, loss, () -> vfs.entries().link(file, dir, name("hard")));
     assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(2);
     expiring(
-        KindCase.RENAME, loss, () -> vfs.renames().rename(dir, name("hard"), ROOT, name("moved")));
+        KindCase.RENAME, loss, () -> vfs.entries().rename(dir, name("hard"), ROOT, name("moved")));
     expiring(
         KindCase.EXCHANGE,
         loss,
-        () -> vfs.renames().exchange(ROOT, name("soft"), ROOT, name("moved")));
+        () -> vfs.entries().exchange(ROOT, name("soft"), ROOT, name("moved")));
     assertThat(other.namespace.fetchChild(ROOT, name("soft"))).isEqualTo(file);
     SetXattr.Builder xattr =
         SetXattr.newBuilder().setInode(file.value()).setName(name("user.a")).setMustBeNew(true);
     expiring(KindCase.SET_XATTR, loss, () -> mount.namespace.setXattr(xattr));
     expiring(KindCase.REMOVE_XATTR, loss, () -> mount.namespace.removeXattr(file, name("user.a")));
-    expiring(KindCase.UNLINK, loss, () -> vfs.unlink(ROOT, name("soft")));
-    expiring(KindCase.REMOVE_DIR, loss, () -> vfs.removeDirectory(ROOT, name("dir")));
+    expiring(KindCase.UNLINK, loss, () -> vfs.entries().unlink(ROOT, name("soft")));
+    expiring(KindCase.REMOVE_DIR, loss, () -> vfs.entries().removeDirectory(ROOT, name("dir")));
 
     assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(1);
     assertThat(lookUpElsewhere(ROOT, "dir")).isEqualTo(ErrorCode.ENOENT);
-    vfs.write(handle, 0, random(1, 100));
-    vfs.flush(handle);
+    vfs.writes().write(handle, 0, random(1, 100));
+    vfs.writes().flush(handle);
     assertThat(read(other.vfs, file, 0, 200)).isEqualTo(random(1, 100));
   }
 
   @Test
   void a_change_whose_reply_was_lost_does_not_undo_what_another_host_did_since() throws Exception {
     long handle = create("file");
-    InodeId file = vfs.inodeOf(handle);
+    InodeId file = vfs.handles().inodeOf(handle);
     SetAttributes set = SetAttributes.newBuilder().setInode(file.value()).build();
     expiring(
         KindCase.SET_ATTRIBUTES,
         Loss.REPLY,
-        () -> other.vfs.setAttributes(set.toBuilder().setMode(0600)),
-        () -> vfs.setAttributes(set.toBuilder().setMode(0777)));
-    vfs.write(handle, 0, random(1, 100));
+        () -> other.vfs.attributes().set(set.toBuilder().setMode(0600)),
+        () -> vfs.attributes().set(set.toBuilder().setMode(0777)));
+    vfs.writes().write(handle, 0, random(1, 100));
     expiring(
         KindCase.COMMIT,
         Loss.REPLY,
-        () -> other.vfs.setAttributes(set.toBuilder().setLength(0)),
-        () -> vfs.flush(handle));
+        () -> other.vfs.attributes().set(set.toBuilder().setLength(0)),
+        () -> vfs.writes().flush(handle));
 
     assertThat(other.namespace.freshAttributes(file).mode()).isEqualTo(0600);
     assertThat(other.namespace.freshAttributes(file).length()).isZero();
@@ -287,28 +291,28 @@ class SessionExpiryTest {
     link.expire(meta.session(), meta.fileSystem());
     link.heal();
 
-    assertThat(vfs.inodeOf(creating.get()))
+    assertThat(vfs.handles().inodeOf(creating.get()))
         .isEqualTo(other.namespace.fetchChild(ROOT, name("file")));
   }
 
   @ParameterizedTest
   @EnumSource
   void a_file_whose_open_was_in_flight_is_open_in_the_new_session(Loss loss) throws Exception {
-    long theirs = other.vfs.createOpen(CALLER, ROOT, name("file"), 0644).handle();
-    InodeId file = other.vfs.inodeOf(theirs);
-    other.vfs.release(theirs);
+    long theirs = other.vfs.handles().createOpen(CALLER, ROOT, name("file"), 0644).handle();
+    InodeId file = other.vfs.handles().inodeOf(theirs);
+    other.vfs.handles().release(theirs);
     other.meta.opens().reportNow();
     long handle =
         expiring(
             request -> request instanceof ReadRequest read && read.hasOpen(),
             loss,
             NOTHING,
-            () -> vfs.open(file, Vfs.OpenMode.WRITE).handle());
+            () -> vfs.handles().open(file, OpenMode.WRITE).handle());
 
-    other.vfs.unlink(ROOT, name("file"));
+    other.vfs.entries().unlink(ROOT, name("file"));
 
-    vfs.write(handle, 0, random(1, 100));
-    vfs.flush(handle);
+    vfs.writes().write(handle, 0, random(1, 100));
+    vfs.writes().flush(handle);
     assertThat(other.namespace.freshAttributes(file).length()).isEqualTo(100);
   }
 
@@ -321,14 +325,14 @@ class SessionExpiryTest {
 
     expiring(KindCase.SET_LOCK, loss, () -> lock(vfs, ours, EXCLUSIVE));
     assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
-    vfs.write(ours, 0, random(1, 100));
-    expiring(KindCase.COMMIT, loss, () -> vfs.flush(ours));
-    vfs.write(ours, 100, random(2, 100));
+    vfs.writes().write(ours, 0, random(1, 100));
+    expiring(KindCase.COMMIT, loss, () -> vfs.writes().flush(ours));
+    vfs.writes().write(ours, 100, random(2, 100));
     assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
     expiring(KindCase.SET_LOCK, loss, () -> lock(vfs, ours, NONE));
 
     lock(other.vfs, theirs, EXCLUSIVE);
-    assertThat(read(other.vfs, vfs.inodeOf(ours), 100, 200)).isEqualTo(random(2, 100));
+    assertThat(read(other.vfs, vfs.handles().inodeOf(ours), 100, 200)).isEqualTo(random(2, 100));
   }
 
   @Test
@@ -347,7 +351,7 @@ class SessionExpiryTest {
   void idle_programs_get_their_locks_back_although_others_took_compatible_ones() throws Exception {
     long ours = create("file");
     long theirs = openElsewhere("file");
-    InodeId file = vfs.inodeOf(ours);
+    InodeId file = vfs.handles().inodeOf(ours);
     lock(vfs, ours, range(1, EXCLUSIVE, 0));
     lock(vfs, ours, range(2, SHARED, 5));
 
@@ -373,8 +377,8 @@ class SessionExpiryTest {
 
     partition(NOTHING);
 
-    vfs.write(ours, 0, random(1, 100));
-    vfs.flush(ours);
+    vfs.writes().write(ours, 0, random(1, 100));
+    vfs.writes().flush(ours);
     assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
   }
 
@@ -393,10 +397,10 @@ class SessionExpiryTest {
           lock(other.vfs, theirs, NONE);
         });
 
-    assertThat(refusal(() -> vfs.write(ours, 0, random(1, 100)))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.writes().write(ours, 0, random(1, 100)))).isEqualTo(ErrorCode.EIO);
     assertThat(refusal(() -> lock(vfs, ours, NONE))).isEqualTo(ErrorCode.EIO);
     lock(vfs, ours, EXCLUSIVE);
-    vfs.write(untouched, 0, random(1, 100));
+    vfs.writes().write(untouched, 0, random(1, 100));
     lock(vfs, untouched, NONE);
   }
 
@@ -405,20 +409,22 @@ class SessionExpiryTest {
     long ours = create("file");
     long theirs = openElsewhere("file");
     lock(vfs, ours, EXCLUSIVE);
-    vfs.write(ours, 0, random(1, 100));
+    vfs.writes().write(ours, 0, random(1, 100));
     Step overtaken =
         () -> {
           lock(other.vfs, theirs, EXCLUSIVE);
-          other.vfs.write(theirs, 0, random(2, 50));
+          other.vfs.writes().write(theirs, 0, random(2, 50));
           lock(other.vfs, theirs, NONE);
         };
 
     assertThat(
             refusal(
-                () -> expiring(KindCase.COMMIT, Loss.REQUEST, overtaken, () -> vfs.flush(ours))))
+                () ->
+                    expiring(
+                        KindCase.COMMIT, Loss.REQUEST, overtaken, () -> vfs.writes().flush(ours))))
         .isEqualTo(ErrorCode.EIO);
 
-    assertThat(read(other.vfs, vfs.inodeOf(ours), 0, 200)).isEqualTo(random(2, 50));
+    assertThat(read(other.vfs, vfs.handles().inodeOf(ours), 0, 200)).isEqualTo(random(2, 50));
   }
 
   @Test
@@ -446,14 +452,15 @@ class SessionExpiryTest {
   void without_session_recovery_only_what_is_safe_is_retried() throws Exception {
     link.actAsReleasedServer();
     long handle = create("file");
-    vfs.write(handle, 0, random(1, 100));
-    expiring(KindCase.COMMIT, Loss.REPLY, () -> vfs.flush(handle));
+    vfs.writes().write(handle, 0, random(1, 100));
+    expiring(KindCase.COMMIT, Loss.REPLY, () -> vfs.writes().flush(handle));
     expiring(KindCase.SET_LOCK, Loss.REPLY, () -> lock(vfs, handle, EXCLUSIVE));
 
     assertThat(refusal(() -> expiring(KindCase.CREATE, Loss.REPLY, () -> create("unknown"))))
         .isEqualTo(ErrorCode.EIO);
-    assertThat(refusal(() -> vfs.write(handle, 0, random(2, 100)))).isEqualTo(ErrorCode.EIO);
-    assertThat(read(other.vfs, vfs.inodeOf(handle), 0, 200)).isEqualTo(random(1, 100));
+    assertThat(refusal(() -> vfs.writes().write(handle, 0, random(2, 100))))
+        .isEqualTo(ErrorCode.EIO);
+    assertThat(read(other.vfs, vfs.handles().inodeOf(handle), 0, 200)).isEqualTo(random(1, 100));
   }
 
   @Test
@@ -470,15 +477,15 @@ class SessionExpiryTest {
           KindCase.RESERVE,
           Loss.REPLY,
           () -> {
-            vfs.write(handle, 0, random(1, 8192));
-            vfs.flush(handle);
+            vfs.writes().write(handle, 0, random(1, 8192));
+            vfs.writes().flush(handle);
           });
-      vfs.write(handle, 8192, random(2, 8192));
-      expiring(KindCase.COMMIT_BLOCKS, Loss.REPLY, () -> vfs.flush(handle));
+      vfs.writes().write(handle, 8192, random(2, 8192));
+      expiring(KindCase.COMMIT_BLOCKS, Loss.REPLY, () -> vfs.writes().flush(handle));
 
-      assertThat(read(vfs, vfs.inodeOf(handle), 0, 8192)).isEqualTo(random(1, 8192));
-      assertThat(read(vfs, vfs.inodeOf(handle), 8192, 9000)).isEqualTo(random(2, 8192));
-      vfs.release(handle);
+      assertThat(read(vfs, vfs.handles().inodeOf(handle), 0, 8192)).isEqualTo(random(1, 8192));
+      assertThat(read(vfs, vfs.handles().inodeOf(handle), 8192, 9000)).isEqualTo(random(2, 8192));
+      vfs.handles().release(handle);
     }
   }
 }

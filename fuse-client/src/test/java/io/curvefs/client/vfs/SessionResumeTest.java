@@ -198,12 +198,16 @@ class SessionResumeTest {
 
   @CanIgnoreReturnValue
   private long create(String file) throws IOException {
-    return mount.vfs.createOpen(CALLER, ROOT, name(file), 0644).handle();
+    return mount.vfs.handles().createOpen(CALLER, ROOT, name(file), 0644).handle();
   }
 
   @CanIgnoreReturnValue
   private InodeId mkdir(InodeId parent, String directory) throws IOException {
-    return mount.vfs.make(CALLER, parent, name(directory), FileType.DIRECTORY, 0755, 0).id();
+    return mount
+        .vfs
+        .entries()
+        .make(CALLER, parent, name(directory), FileType.DIRECTORY, 0755, 0)
+        .id();
   }
 
   private InodeId find(InodeId directory, String file) throws IOException {
@@ -211,7 +215,7 @@ class SessionResumeTest {
   }
 
   private long openElsewhere(String file) throws IOException {
-    return other.vfs.open(find(ROOT, file), Vfs.OpenMode.WRITE).handle();
+    return other.vfs.handles().open(find(ROOT, file), OpenMode.WRITE).handle();
   }
 
   private static FileLock flock(long owner, FileLock.Type type) {
@@ -272,8 +276,8 @@ class SessionResumeTest {
     SessionId session = mount.meta.session();
     for (int worker = 0; worker < 3; worker++) {
       long handle = create("file" + worker);
-      mount.vfs.write(handle, 0, random(worker, 1000));
-      mount.vfs.flush(handle);
+      mount.vfs.writes().write(handle, 0, random(worker, 1000));
+      mount.vfs.writes().flush(handle);
       restart(false);
       assertThat(mount.meta.session()).isEqualTo(session);
     }
@@ -288,7 +292,7 @@ class SessionResumeTest {
   @CsvSource({"REQUEST, false", "REPLY, false", "REQUEST, true", "REPLY, true"})
   void a_resent_request_takes_effect_once(Loss loss, boolean sessionExpires) throws Exception {
     record Case(KindCase kind, Step call) {}
-    InodeId second = mount.vfs.inodeOf(create("second"));
+    InodeId second = mount.vfs.handles().inodeOf(create("second"));
     SetXattr set =
         SetXattr.newBuilder()
             .setInode(second.value())
@@ -300,15 +304,17 @@ class SessionResumeTest {
         List.of(
             new Case(KindCase.CREATE, () -> create("first")),
             new Case(KindCase.CREATE, () -> mkdir(ROOT, "dir")),
-            new Case(KindCase.LINK, () -> mount.vfs.renames().link(second, ROOT, name("link"))),
+            new Case(KindCase.LINK, () -> mount.vfs.entries().link(second, ROOT, name("link"))),
             new Case(
                 KindCase.RENAME,
-                () -> mount.vfs.renames().rename(ROOT, name("link"), find(ROOT, "dir"), name("x"))),
+                () -> mount.vfs.entries().rename(ROOT, name("link"), find(ROOT, "dir"), name("x"))),
             new Case(
                 KindCase.EXCHANGE,
-                () -> mount.vfs.renames().exchange(ROOT, name("first"), ROOT, name("second"))),
-            new Case(KindCase.UNLINK, () -> mount.vfs.unlink(find(ROOT, "dir"), name("x"))),
-            new Case(KindCase.REMOVE_DIR, () -> mount.vfs.removeDirectory(ROOT, name("dir"))),
+                () -> mount.vfs.entries().exchange(ROOT, name("first"), ROOT, name("second"))),
+            new Case(
+                KindCase.UNLINK, () -> mount.vfs.entries().unlink(find(ROOT, "dir"), name("x"))),
+            new Case(
+                KindCase.REMOVE_DIR, () -> mount.vfs.entries().removeDirectory(ROOT, name("dir"))),
             new Case(
                 KindCase.REMOVE_XATTR, () -> mount.namespace.removeXattr(second, set.getName())))) {
       killDuring(each.kind, loss, each.call);
@@ -336,7 +342,9 @@ class SessionResumeTest {
     }
     start();
 
-    resend(() -> assertThat(mount.vfs.inodeOf(create("file"))).isEqualTo(find(ROOT, "file")));
+    resend(
+        () ->
+            assertThat(mount.vfs.handles().inodeOf(create("file"))).isEqualTo(find(ROOT, "file")));
   }
 
   @Test
@@ -354,15 +362,18 @@ class SessionResumeTest {
 
   @Test
   void a_resent_truncate_leaves_what_another_host_wrote_since() throws Exception {
-    InodeId file = mount.vfs.inodeOf(create("file"));
+    InodeId file = mount.vfs.handles().inodeOf(create("file"));
     Step truncate =
         () ->
-            mount.vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(0));
+            mount
+                .vfs
+                .attributes()
+                .set(SetAttributes.newBuilder().setInode(file.value()).setLength(0));
     killDuring(KindCase.SET_ATTRIBUTES, Loss.REPLY, truncate);
     start();
     long elsewhere = openElsewhere("file");
-    other.vfs.write(elsewhere, 0, random(1, 100));
-    other.vfs.flush(elsewhere);
+    other.vfs.writes().write(elsewhere, 0, random(1, 100));
+    other.vfs.writes().flush(elsewhere);
 
     resend(truncate);
 
@@ -382,9 +393,9 @@ class SessionResumeTest {
 
   @Test
   void an_unknown_outcome_is_an_error_and_is_not_repeated() throws Exception {
-    InodeId first = mount.vfs.inodeOf(create("first"));
+    InodeId first = mount.vfs.handles().inodeOf(create("first"));
     create("second");
-    Step exchange = () -> mount.vfs.renames().exchange(ROOT, name("first"), ROOT, name("second"));
+    Step exchange = () -> mount.vfs.entries().exchange(ROOT, name("first"), ROOT, name("second"));
     killDuring(KindCase.EXCHANGE, Loss.REPLY, exchange);
     expire();
     link.actAsReleasedServer();
@@ -397,9 +408,10 @@ class SessionResumeTest {
   @Test
   void a_dead_workers_commit_cannot_arrive_after_its_successor_has_started() throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
-    mount.vfs.write(handle, 0, random(1, 100));
-    MutateRequest commit = killDuring(KindCase.COMMIT, Loss.REQUEST, () -> mount.vfs.flush(handle));
+    InodeId file = mount.vfs.handles().inodeOf(handle);
+    mount.vfs.writes().write(handle, 0, random(1, 100));
+    MutateRequest commit =
+        killDuring(KindCase.COMMIT, Loss.REQUEST, () -> mount.vfs.writes().flush(handle));
     start();
 
     deliver(commit);
@@ -413,21 +425,21 @@ class SessionResumeTest {
   @ValueSource(booleans = {false, true})
   void an_open_file_stays_readable_when_it_is_removed_and_is_deleted_after_its_close(
       boolean sessionExpires) throws Exception {
-    long written = other.vfs.createOpen(CALLER, ROOT, name("file"), 0644).handle();
-    InodeId file = other.vfs.inodeOf(written);
-    other.vfs.write(written, 0, random(1, 1000));
-    other.vfs.release(written);
+    long written = other.vfs.handles().createOpen(CALLER, ROOT, name("file"), 0644).handle();
+    InodeId file = other.vfs.handles().inodeOf(written);
+    other.vfs.writes().write(written, 0, random(1, 1000));
+    other.vfs.handles().release(written);
     other.meta.opens().reportNow();
-    long handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
-    mount.vfs.unlink(ROOT, name("file"));
+    long handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
+    mount.vfs.entries().unlink(ROOT, name("file"));
 
     restart(sessionExpires);
     mount.meta.opens().reportNow();
 
     ByteBuffer content = ByteBuffer.allocate(2000);
-    mount.vfs.read(handle, 0, content);
+    mount.vfs.reads().read(handle, 0, content);
     assertThat(content.flip()).isEqualTo(random(1, 1000));
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     mount.meta.opens().reportNow();
     cluster.inHaste(
         () ->
@@ -439,23 +451,23 @@ class SessionResumeTest {
   @Test
   void a_file_opened_from_the_cache_survives_its_removal_during_the_pause() throws Exception {
     long written = create("file");
-    InodeId file = mount.vfs.inodeOf(written);
-    mount.vfs.write(written, 0, random(1, 1000));
-    mount.vfs.release(written);
+    InodeId file = mount.vfs.handles().inodeOf(written);
+    mount.vfs.writes().write(written, 0, random(1, 1000));
+    mount.vfs.handles().release(written);
     awaitThat(
         "a lease",
         () -> {
           double opens = mount.requests("OPEN");
-          mount.vfs.release(mount.vfs.open(file, Vfs.OpenMode.READ).handle());
+          mount.vfs.handles().release(mount.vfs.handles().open(file, OpenMode.READ).handle());
           return mount.requests("OPEN") == opens;
         });
     mount.meta.opens().reportNow();
-    long handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
+    long handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
     kill();
     FutureTask<Boolean> removal =
         new FutureTask<>(
             () -> {
-              other.vfs.unlink(ROOT, name("file"));
+              other.vfs.entries().unlink(ROOT, name("file"));
               return true;
             });
     new Thread(removal).start();
@@ -465,7 +477,7 @@ class SessionResumeTest {
 
     assertThat(other.namespace.freshAttributes(file).nlink()).isZero();
     ByteBuffer content = ByteBuffer.allocate(2000);
-    mount.vfs.read(handle, 0, content);
+    mount.vfs.reads().read(handle, 0, content);
     assertThat(content.flip()).isEqualTo(random(1, 1000));
   }
 
@@ -475,8 +487,8 @@ class SessionResumeTest {
   @ValueSource(booleans = {false, true})
   void locks_keep_their_owners_and_ranges(boolean sessionExpires) throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
-    long second = mount.vfs.open(file, Vfs.OpenMode.WRITE).handle();
+    InodeId file = mount.vfs.handles().inodeOf(handle);
+    long second = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
     lock(mount, handle, flock(1, EXCLUSIVE));
     lock(mount, second, range(2, EXCLUSIVE, 0, 99));
     lock(mount, second, range(2, SHARED, 10, 19));
@@ -492,7 +504,7 @@ class SessionResumeTest {
     assertThat(mount.vfs.locks().test(handle, range(3, SHARED, 50, 50)).getPid()).isEqualTo(77);
     mount.vfs.locks().closed(file, 2);
     assertThat(locksOn(file)).containsExactly(flock(1, EXCLUSIVE));
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     assertThat(locksOn(file)).isEmpty();
     MountState left = mount.meta.state().afterCrash();
     assertThat(left.inherited(RecordKind.FILE_LOCKS)).isEmpty();
@@ -510,9 +522,10 @@ class SessionResumeTest {
     lock(other, elsewhere, flock(1, NONE));
     start();
 
-    assertThat(refusal(() -> mount.vfs.write(handle, 0, random(1, 10)))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> mount.vfs.writes().write(handle, 0, random(1, 10))))
+        .isEqualTo(ErrorCode.EIO);
     restart(false);
-    assertThatThrownBy(() -> mount.vfs.write(handle, 0, random(1, 10)))
+    assertThatThrownBy(() -> mount.vfs.writes().write(handle, 0, random(1, 10)))
         .isInstanceOf(ErrorCodeException.class)
         .hasMessageContaining("locks of inode");
   }
@@ -522,7 +535,7 @@ class SessionResumeTest {
   @EnumSource
   void a_first_lock_in_flight_is_known_if_it_was_taken(Loss loss) throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
+    InodeId file = mount.vfs.handles().inodeOf(handle);
     MutateRequest request =
         killDuring(KindCase.SET_LOCK, loss, () -> lock(mount, handle, flock(1, EXCLUSIVE)));
     start();
@@ -530,7 +543,7 @@ class SessionResumeTest {
 
     assertThat(locksOn(file)).hasSize(loss == Loss.REPLY ? 1 : 0);
     assertThat(mount.vfs.locks().areHeldOn(file)).isEqualTo(loss == Loss.REPLY);
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
     assertThat(locksOn(file)).isEmpty();
   }
 
@@ -539,7 +552,7 @@ class SessionResumeTest {
   void resent_lock_changes_end_as_without_a_crash(Loss loss, boolean sessionExpires)
       throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
+    InodeId file = mount.vfs.handles().inodeOf(handle);
     List<FileLock> expected = List.of();
     for (FileLock change :
         List.of(
@@ -573,13 +586,13 @@ class SessionResumeTest {
 
     deliver(unlock);
 
-    assertThat(locksOn(mount.vfs.inodeOf(handle))).containsExactly(flock(1, EXCLUSIVE));
+    assertThat(locksOn(mount.vfs.handles().inodeOf(handle))).containsExactly(flock(1, EXCLUSIVE));
   }
 
   @Test
   void the_lock_of_a_process_that_closed_the_file_is_released_without_a_resend() throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
+    InodeId file = mount.vfs.handles().inodeOf(handle);
     lock(mount, handle, range(1, EXCLUSIVE, 0, 9));
     killDuring(KindCase.SET_LOCK, Loss.REQUEST, () -> mount.vfs.locks().closed(file, 1));
     start();
@@ -590,7 +603,7 @@ class SessionResumeTest {
   @Test
   void a_waiter_gets_no_reply_during_a_handover() throws Exception {
     long handle = create("file");
-    InodeId file = mount.vfs.inodeOf(handle);
+    InodeId file = mount.vfs.handles().inodeOf(handle);
     long elsewhere = openElsewhere("file");
     lock(other, elsewhere, flock(1, EXCLUSIVE));
     Answer waiter = new Answer();

@@ -51,18 +51,21 @@ class ShuffledEpochsTest {
       Vfs vfs = writer.vfs;
       List<InodeId> classes = new ArrayList<>();
       for (int i = 0; i < CLASSES; i++) {
-        classes.add(vfs.make(CALLER, vfs.root(), name(i), FileType.DIRECTORY, 0755, 0).id());
+        classes.add(
+            vfs.entries().make(CALLER, vfs.root(), name(i), FileType.DIRECTORY, 0755, 0).id());
       }
       Crowd.make(
           FILES,
           file -> {
             long handle =
-                vfs.createOpen(CALLER, classes.get(file % CLASSES), name(file), 0644).handle();
+                vfs.handles()
+                    .createOpen(CALLER, classes.get(file % CLASSES), name(file), 0644)
+                    .handle();
             if (file % FILES_PER_UPLOAD == 0) {
-              vfs.write(handle, 0, name(file).asReadOnlyByteBuffer());
-              vfs.flush(handle);
+              vfs.writes().write(handle, 0, name(file).asReadOnlyByteBuffer());
+              vfs.writes().flush(handle);
             }
-            vfs.release(handle);
+            vfs.handles().release(handle);
           });
     }
     cluster.createFileSystem("imported");
@@ -127,10 +130,10 @@ class ShuffledEpochsTest {
     for (int file : files) {
       double before = requests(mount);
       InodeId inode = lookUp(vfs, lookUp(vfs, vfs.root(), name(file % CLASSES)), name(file));
-      long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
+      long handle = vfs.handles().open(inode, OpenMode.READ).handle();
       ByteBuffer data = ByteBuffer.allocate(100);
-      vfs.read(handle, 0, data);
-      vfs.release(handle);
+      vfs.reads().read(handle, 0, data);
+      vfs.handles().release(handle);
       assertThat(ByteString.copyFrom(data.flip()))
           .isEqualTo(file % FILES_PER_UPLOAD == 0 ? name(file) : ByteString.EMPTY);
       costs.add((int) (requests(mount) - before));
@@ -149,10 +152,10 @@ class ShuffledEpochsTest {
 
   private static void readImportedFiles(Vfs vfs) throws IOException {
     for (int file = 0; file < IMPORTED_FILES; file++) {
-      long handle = vfs.open(lookUp(vfs, vfs.root(), name(file)), Vfs.OpenMode.READ).handle();
+      long handle = vfs.handles().open(lookUp(vfs, vfs.root(), name(file)), OpenMode.READ).handle();
       ByteBuffer data = ByteBuffer.allocate(100);
-      vfs.read(handle, 0, data);
-      vfs.release(handle);
+      vfs.reads().read(handle, 0, data);
+      vfs.handles().release(handle);
       assertThat(ByteString.copyFrom(data.flip())).isEqualTo(name(file));
     }
   }

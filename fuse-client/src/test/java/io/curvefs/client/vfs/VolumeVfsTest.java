@@ -105,32 +105,33 @@ class VolumeVfsTest {
   }
 
   private InodeId write(String file, byte[] content) throws IOException {
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(file), 0644);
-    InodeId inode = vfs.inodeOf(opened.handle());
+    OpenResult opened = vfs.handles().createOpen(CALLER, root, name(file), 0644);
+    InodeId inode = vfs.handles().inodeOf(opened.handle());
     try {
-      vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
-      vfs.flush(opened.handle());
+      vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content));
+      vfs.writes().flush(opened.handle());
       return inode;
     } finally {
-      vfs.release(opened.handle());
+      vfs.handles().release(opened.handle());
     }
   }
 
   @Test
   void attributes_set_behind_a_write_go_with_its_commit() throws IOException {
-    long handle = vfs.createOpen(CALLER, root, name("f"), 0600).handle();
-    InodeId file = vfs.inodeOf(handle);
-    vfs.write(handle, 0, ByteBuffer.wrap(random(1, 1000)));
+    long handle = vfs.handles().createOpen(CALLER, root, name("f"), 0600).handle();
+    InodeId file = vfs.handles().inodeOf(handle);
+    vfs.writes().write(handle, 0, ByteBuffer.wrap(random(1, 1000)));
     Timestamp byHand = Timestamp.newBuilder().setSeconds(1_000_000).build();
-    vfs.setAttributes(
-        SetAttributes.newBuilder()
-            .setInode(file.value())
-            .setMode(0444)
-            .setAtime(byHand)
-            .setMtime(byHand));
-    Attributes shown = vfs.attributes(file);
-    vfs.flushOnClose(handle);
-    vfs.release(handle);
+    vfs.attributes()
+        .set(
+            SetAttributes.newBuilder()
+                .setInode(file.value())
+                .setMode(0444)
+                .setAtime(byHand)
+                .setMtime(byHand));
+    Attributes shown = vfs.attributes().get(file);
+    vfs.writes().flushOnClose(handle);
+    vfs.handles().release(handle);
     assertThat(mount.requests("SET_ATTRIBUTES")).isZero();
     for (Attributes each : List.of(shown, mount.namespace.freshAttributes(file))) {
       assertThat(each.length()).isEqualTo(1000);
@@ -142,24 +143,24 @@ class VolumeVfsTest {
   }
 
   private void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
-    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
-    vfs.write(handle, offset, ByteBuffer.wrap(content));
-    vfs.flush(handle);
-    vfs.release(handle);
+    long handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
+    vfs.writes().write(handle, offset, ByteBuffer.wrap(content));
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
   }
 
   private void truncate(InodeId inode, long length) throws IOException {
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setLength(length));
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(inode.value()).setLength(length));
   }
 
   private static byte[] read(Vfs vfs, InodeId inode, int bytes) throws IOException {
-    long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = vfs.handles().open(inode, OpenMode.READ).handle();
     try {
       ByteBuffer dst = ByteBuffer.allocate(bytes);
-      while (dst.hasRemaining() && vfs.read(handle, dst.position(), dst) > 0) {}
+      while (dst.hasRemaining() && vfs.reads().read(handle, dst.position(), dst) > 0) {}
       return Arrays.copyOf(dst.array(), dst.position());
     } finally {
-      vfs.release(handle);
+      vfs.handles().release(handle);
     }
   }
 
@@ -252,12 +253,12 @@ class VolumeVfsTest {
   void a_file_that_replaces_another_while_it_is_open_is_whole_for_other_mounts()
       throws IOException {
     write("f", random(1, 10_000));
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("new"), 0644);
+    OpenResult opened = vfs.handles().createOpen(CALLER, root, name("new"), 0644);
     byte[] content = random(2, 20_000);
-    vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
-    vfs.renames().rename(root, name("new"), root, name("f"));
-    assertOnAnotherMount(vfs.inodeOf(opened.handle()), content);
-    vfs.release(opened.handle());
+    vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content));
+    vfs.entries().rename(root, name("new"), root, name("f"));
+    assertOnAnotherMount(vfs.handles().inodeOf(opened.handle()), content);
+    vfs.handles().release(opened.handle());
   }
 
   @Test
@@ -272,34 +273,34 @@ class VolumeVfsTest {
 
   /** Writes a piece again and again until there is no room. */
   private InodeId fill(String file, byte[] piece) throws IOException {
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(file), 0644);
-    InodeId inode = vfs.inodeOf(opened.handle());
+    OpenResult opened = vfs.handles().createOpen(CALLER, root, name(file), 0644);
+    InodeId inode = vfs.handles().inodeOf(opened.handle());
     long written = 0;
     try {
       while (true) {
         int from = (int) (written % piece.length); // a write may end short
         ByteBuffer rest = ByteBuffer.wrap(piece, from, piece.length - from);
-        written += vfs.write(opened.handle(), written, rest);
+        written += vfs.writes().write(opened.handle(), written, rest);
       }
     } catch (ErrorCodeException e) {
       assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
     }
-    vfs.flush(opened.handle());
-    vfs.release(opened.handle());
+    vfs.writes().flush(opened.handle());
+    vfs.handles().release(opened.handle());
     assertThat(mount.namespace.freshAttributes(inode).length()).isEqualTo(written);
     return inode;
   }
 
   private void assertRepeats(InodeId inode, byte[] piece, int length) throws IOException {
-    long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = vfs.handles().open(inode, OpenMode.READ).handle();
     try {
       for (int at = 0; at < length; at += piece.length) {
         ByteBuffer dst = ByteBuffer.allocate(Math.min(piece.length, length - at));
-        while (dst.hasRemaining() && vfs.read(handle, at + dst.position(), dst) > 0) {}
+        while (dst.hasRemaining() && vfs.reads().read(handle, at + dst.position(), dst) > 0) {}
         assertSame(dst.array(), Arrays.copyOf(piece, dst.capacity()), "from " + at);
       }
     } finally {
-      vfs.release(handle);
+      vfs.handles().release(handle);
     }
   }
 
@@ -315,10 +316,10 @@ class VolumeVfsTest {
     assertThat(mount.namespace.freshAttributes(inode).allocated()).isEqualTo(128 + 32 << 20);
 
     assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(ErrorCodeException.class);
-    vfs.unlink(root, name("fill"));
+    vfs.entries().unlink(root, name("fill"));
     byte[] content = random(5, 5_000_000);
     cluster.inHaste(() -> write("again", content));
-    assertOnAnotherMount(vfs.lookup(root, name("again")), content);
+    assertOnAnotherMount(vfs.paths().child(root, name("again")), content);
   }
 
   /** Mounts another file system, which has one volume of 33 MiB, and makes a second one for it. */
@@ -349,7 +350,7 @@ class VolumeVfsTest {
         later = write("later", piece);
       } catch (ErrorCodeException e) {
         assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
-        vfs.unlink(root, name("later"));
+        vfs.entries().unlink(root, name("later"));
         Thread.sleep(200); // until the volume is tried again; the test's timeout bounds it
       }
     }
@@ -394,14 +395,15 @@ class VolumeVfsTest {
     vfs = mount.vfs;
     assertThat(volumesOf(write("plain", random(1, 10_000)))).containsExactly(1);
 
-    InodeId fast = vfs.make(CALLER, root, name("fast"), FileType.DIRECTORY, 0755, 0).id();
+    InodeId fast = vfs.entries().make(CALLER, root, name("fast"), FileType.DIRECTORY, 0755, 0).id();
     setPoolSet(fast, "ssd");
-    InodeId below = vfs.make(CALLER, fast, name("below"), FileType.DIRECTORY, 0755, 0).id();
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, below, name("f"), 0644);
-    vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(2, 10_000)));
-    vfs.flush(opened.handle());
-    InodeId file = vfs.inodeOf(opened.handle());
-    vfs.release(opened.handle());
+    InodeId below =
+        vfs.entries().make(CALLER, fast, name("below"), FileType.DIRECTORY, 0755, 0).id();
+    OpenResult opened = vfs.handles().createOpen(CALLER, below, name("f"), 0644);
+    vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(random(2, 10_000)));
+    vfs.writes().flush(opened.handle());
+    InodeId file = vfs.handles().inodeOf(opened.handle());
+    vfs.handles().release(opened.handle());
     assertThat(volumesOf(file)).containsExactly(2);
     assertThat(vfs.xattrs().get(null, below, name("curvefs.poolset")).toStringUtf8())
         .isEqualTo("ssd");
@@ -418,7 +420,7 @@ class VolumeVfsTest {
     Random random = new Random(seed);
     byte[] model = new byte[0];
     InodeId inode = write("f", model);
-    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
+    long handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
     for (int step = 0; step < 300; step++) {
       String at = "seed " + seed + ", step " + step;
       switch (random.nextInt(8)) {
@@ -427,16 +429,16 @@ class VolumeVfsTest {
           truncate(inode, length);
           model = Arrays.copyOf(model, length);
         }
-        case 1 -> vfs.flush(handle);
+        case 1 -> vfs.writes().flush(handle);
         case 2 -> {
-          vfs.flush(handle);
-          vfs.release(handle);
-          handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
+          vfs.writes().flush(handle);
+          vfs.handles().release(handle);
+          handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
         }
         case 3 -> {
           ByteBuffer dst = ByteBuffer.allocateDirect(200_000);
           int offset = random.nextInt(700_000);
-          int count = vfs.read(handle, offset, dst);
+          int count = vfs.reads().read(handle, offset, dst);
           byte[] expected =
               offset >= model.length
                   ? new byte[0]
@@ -449,14 +451,14 @@ class VolumeVfsTest {
           int offset = random.nextInt(600_000);
           byte[] bytes = new byte[1 + random.nextInt(random.nextBoolean() ? 9_000 : 150_000)];
           random.nextBytes(bytes);
-          vfs.write(handle, offset, ByteBuffer.wrap(bytes));
+          vfs.writes().write(handle, offset, ByteBuffer.wrap(bytes));
           model = Arrays.copyOf(model, Math.max(model.length, offset + bytes.length));
           System.arraycopy(bytes, 0, model, offset, bytes.length);
         }
       }
     }
-    vfs.flush(handle);
-    vfs.release(handle);
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
     assertSame(read(vfs, inode, 800_000), model, "seed " + seed);
     assertOnAnotherMount(inode, model);
   }
@@ -487,7 +489,7 @@ class VolumeVfsTest {
     InodeId kept = write("kept", content);
     write("gone", random(7, 32 << 20));
     assertThat(bytesOnDisk() - before).isGreaterThanOrEqualTo(64L << 20);
-    vfs.unlink(root, name("gone"));
+    vfs.entries().unlink(root, name("gone"));
     cluster.inHaste(() -> awaitBytesOnDisk(before + (34L << 20)));
     assertThat(mount.registry.get("curvefs.volume.bytes.discarded").functionCounter().count())
         .isEqualTo(32 << 20);
@@ -510,7 +512,7 @@ class VolumeVfsTest {
   private void isDiscardedByTheNextMount(Duration later) throws Exception {
     long before = bytesOnDisk();
     write("gone", random(7, 32 << 20));
-    vfs.unlink(root, name("gone"));
+    vfs.entries().unlink(root, name("gone"));
     mount.close();
     Thread.sleep(later.toMillis());
     mount = new LocalVolumeMount(cluster, fileSystem);
@@ -555,7 +557,7 @@ class VolumeVfsTest {
         fileSystem, QUARANTINE_SECONDS, volume -> volume == 1 ? "hdd" : "ssd", 385, 129);
     mount = new LocalVolumeMount(cluster, fileSystem);
     vfs = mount.vfs;
-    InodeId fast = vfs.make(CALLER, root, name("fast"), FileType.DIRECTORY, 0755, 0).id();
+    InodeId fast = vfs.entries().make(CALLER, root, name("fast"), FileType.DIRECTORY, 0755, 0).id();
     setPoolSet(fast, "ssd");
     assertThat(vfs.usage(root).bytesMax()).isEqualTo(384L << 20);
     double asked = mount.requests("GET_INODES");
@@ -567,9 +569,9 @@ class VolumeVfsTest {
   void a_hole_frees_its_blocks_and_reads_as_zeros_everywhere() throws IOException {
     byte[] content = random(9, 300_000);
     InodeId inode = write("f", content);
-    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
+    long handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
     vfs.space().punchHole(handle, 10_000, 200_000);
-    vfs.release(handle);
+    vfs.handles().release(handle);
     Arrays.fill(content, 10_000, 210_000, (byte) 0);
     assertSame(read(vfs, inode, 400_000), content, "this mount");
     assertOnAnotherMount(inode, content);

@@ -164,31 +164,31 @@ abstract class WritebackFixture {
 
   InodeId write(String file, byte[] content) throws IOException {
     Vfs vfs = mount.vfs;
-    Vfs.OpenResult opened = vfs.createOpen(CALLER, vfs.root(), name(file), 0644);
-    InodeId inode = vfs.inodeOf(opened.handle());
-    vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
-    vfs.flushOnClose(opened.handle());
-    vfs.release(opened.handle());
+    OpenResult opened = vfs.handles().createOpen(CALLER, vfs.root(), name(file), 0644);
+    InodeId inode = vfs.handles().inodeOf(opened.handle());
+    vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content));
+    vfs.writes().flushOnClose(opened.handle());
+    vfs.handles().release(opened.handle());
     return inode;
   }
 
   void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
     Vfs vfs = mount.vfs;
-    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
-    vfs.write(opened.handle(), offset, ByteBuffer.wrap(content));
-    vfs.flushOnClose(opened.handle());
-    vfs.release(opened.handle());
+    OpenResult opened = vfs.handles().open(inode, OpenMode.WRITE);
+    vfs.writes().write(opened.handle(), offset, ByteBuffer.wrap(content));
+    vfs.writes().flushOnClose(opened.handle());
+    vfs.handles().release(opened.handle());
   }
 
   static byte[] read(LocalMount where, InodeId inode) throws IOException {
-    Vfs.OpenResult opened = where.vfs.open(inode, Vfs.OpenMode.READ);
+    OpenResult opened = where.vfs.handles().open(inode, OpenMode.READ);
     try {
-      where.vfs.attributes(inode);
+      where.vfs.attributes().get(inode);
       ByteBuffer dst = ByteBuffer.allocate(24 << 20);
-      while (where.vfs.read(opened.handle(), dst.position(), dst) > 0) {}
+      while (where.vfs.reads().read(opened.handle(), dst.position(), dst) > 0) {}
       return Arrays.copyOf(dst.array(), dst.position());
     } finally {
-      where.vfs.release(opened.handle());
+      where.vfs.handles().release(opened.handle());
     }
   }
 
@@ -198,14 +198,14 @@ abstract class WritebackFixture {
 
   /** A read of part of a file, by somebody who has just opened it. */
   static byte[] read(LocalMount where, InodeId inode, long offset, int length) throws IOException {
-    Vfs.OpenResult opened = where.vfs.open(inode, Vfs.OpenMode.READ);
+    OpenResult opened = where.vfs.handles().open(inode, OpenMode.READ);
     try {
-      where.vfs.attributes(inode);
+      where.vfs.attributes().get(inode);
       ByteBuffer dst = ByteBuffer.allocate(length);
-      where.vfs.read(opened.handle(), offset, dst);
+      where.vfs.reads().read(opened.handle(), offset, dst);
       return dst.array();
     } finally {
-      where.vfs.release(opened.handle());
+      where.vfs.handles().release(opened.handle());
     }
   }
 }

@@ -46,7 +46,8 @@ class WritebackLocksTest extends WritebackFixture {
   @Test
   void a_lock_file_is_let_go_of_when_others_see_the_files_that_were_closed_under_it()
       throws Exception {
-    long handle = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("lock"), 0644).handle();
+    long handle =
+        mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("lock"), 0644).handle();
     lock(handle, FileLock.Type.EXCLUSIVE);
     objects.hold(Operation.PUT);
     InodeId guarded = write("guarded", random(1, 1000));
@@ -64,6 +65,6 @@ class WritebackLocksTest extends WritebackFixture {
     objects.release(Operation.PUT);
     unlock.get(LONG.toSeconds(), TimeUnit.SECONDS);
     assertThat(read(other, guarded)).isEqualTo(random(1, 1000));
-    mount.vfs.release(handle);
+    mount.vfs.handles().release(handle);
   }
 }

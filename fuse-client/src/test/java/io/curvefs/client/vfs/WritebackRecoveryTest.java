@@ -52,7 +52,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     crash(true);
     assertThat(read(mount, file)).isEqualTo(content);
     assertThat(read(mount, old)).isEqualTo(expected);
-    assertThat(mount.vfs.attributes(file).length()).isEqualTo(9_000_000);
+    assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(9_000_000);
     assertThat(read(other, file)).isEmpty();
     crash(true);
     assertThat(read(mount, file)).isEqualTo(content);
@@ -101,11 +101,11 @@ class WritebackRecoveryTest extends WritebackFixture {
     LossySegments before = segments.copy();
     awaitUploaded();
     // Another mount changes the file; then this host comes back with a journal that does not know.
-    Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.WRITE);
+    OpenResult opened = other.vfs.handles().open(file, OpenMode.WRITE);
     byte[] news = random(2, 1000);
-    other.vfs.write(opened.handle(), 10, ByteBuffer.wrap(news));
-    other.vfs.flush(opened.handle());
-    other.vfs.release(opened.handle());
+    other.vfs.writes().write(opened.handle(), 10, ByteBuffer.wrap(news));
+    other.vfs.writes().flush(opened.handle());
+    other.vfs.handles().release(opened.handle());
     System.arraycopy(news, 0, content, 10, news.length);
     mount.crash();
     segments = before;
@@ -126,13 +126,13 @@ class WritebackRecoveryTest extends WritebackFixture {
     InodeId file = write("file", content);
     segments.hang(true); // the journal does not hear that the blocks are committed
     objects.heal();
-    awaitThat("the commit", () -> other.vfs.attributes(file).length() == content.length);
+    awaitThat("the commit", () -> other.vfs.attributes().get(file).length() == content.length);
     awaitThat("its end here", () -> staged().files() == 0);
 
-    mount.vfs.setAttributes(set(file).setLength(1_000_000));
+    mount.vfs.attributes().set(set(file).setLength(1_000_000));
     crash(false);
     awaitUploaded();
-    assertThat(mount.vfs.attributes(file).length()).isEqualTo(1_000_000);
+    assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(1_000_000);
     assertThat(read(mount, file)).isEqualTo(Arrays.copyOf(content, 1_000_000));
   }
 
@@ -145,10 +145,10 @@ class WritebackRecoveryTest extends WritebackFixture {
     LossySegments before = segments.copy();
     failJournalsDisk();
     awaitUploaded();
-    mount.vfs.setAttributes(set(cut).setLength(1_000_000));
-    Vfs.OpenResult opened = mount.vfs.open(holed, Vfs.OpenMode.WRITE);
+    mount.vfs.attributes().set(set(cut).setLength(1_000_000));
+    OpenResult opened = mount.vfs.handles().open(holed, OpenMode.WRITE);
     mount.vfs.space().punchHole(opened.handle(), 0, 5_000_000);
-    mount.vfs.release(opened.handle());
+    mount.vfs.handles().release(opened.handle());
 
     crashBackTo(before);
     awaitUploaded();
@@ -162,7 +162,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     InodeId file = write("file", random(1, 5_000_000));
     LossySegments before = segments.copy();
     failJournalsDisk();
-    mount.vfs.setAttributes(set(file).setLength(0));
+    mount.vfs.attributes().set(set(file).setLength(0));
 
     crashBackTo(before);
     awaitUploaded();
@@ -179,7 +179,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     }
     InodeId last = write("last", random(1, 1000));
     LossySegments before = segments.copy();
-    mount.vfs.setAttributes(set(last).setLength(0));
+    mount.vfs.attributes().set(set(last).setLength(0));
 
     crashBackTo(before);
     assertThat(read(mount, last)).isEmpty();
@@ -192,7 +192,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     awaitUploaded();
     failJournalsDisk();
     InodeId file = write("file", random(2, 100_000)); // its record is there, although not forced
-    mount.vfs.setAttributes(set(file).setLength(0));
+    mount.vfs.attributes().set(set(file).setLength(0));
 
     crashBackTo(segments.copy());
     awaitUploaded();
@@ -206,7 +206,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     InodeId file = write("file", content);
     LossySegments before = segments.copy();
     awaitUploaded();
-    other.vfs.setAttributes(set(file).setLength(1_000_000));
+    other.vfs.attributes().set(set(file).setLength(1_000_000));
 
     crashBackTo(before);
     awaitUploaded();
@@ -222,10 +222,10 @@ class WritebackRecoveryTest extends WritebackFixture {
     awaitUploaded();
     Set<Long> hidden = slices(file);
     byte[] news = random(2, 5_000_000);
-    Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.WRITE);
-    other.vfs.write(opened.handle(), 0, ByteBuffer.wrap(news));
-    other.vfs.flush(opened.handle());
-    other.vfs.release(opened.handle());
+    OpenResult opened = other.vfs.handles().open(file, OpenMode.WRITE);
+    other.vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(news));
+    other.vfs.writes().flush(opened.handle());
+    other.vfs.handles().release(opened.handle());
     awaitThat("compaction", () -> Collections.disjoint(slices(file), hidden));
 
     crashBackTo(before);

@@ -43,7 +43,7 @@ class WritebackVfsTest extends WritebackFixture {
     InodeId added = write("new", fresh);
     assertThat(read(mount, old)).isEqualTo(after);
     assertThat(read(mount, added)).isEqualTo(fresh);
-    assertThat(mount.vfs.attributes(added).length()).isEqualTo(70_000);
+    assertThat(mount.vfs.attributes().get(added).length()).isEqualTo(70_000);
     mount.dropCaches();
     assertThat(read(mount, old)).as("from the journal").isEqualTo(after);
     assertThat(read(mount, added)).as("from the journal").isEqualTo(fresh);
@@ -54,12 +54,12 @@ class WritebackVfsTest extends WritebackFixture {
     awaitThat("a failed upload", () -> staged().failures() > 0);
     assertThat(staged().failure()).isNotNull();
 
-    Attributes shown = mount.vfs.attributes(added);
+    Attributes shown = mount.vfs.attributes().get(added);
     awaitUploaded();
     assertThat(read(other, old)).isEqualTo(after);
     assertThat(read(other, added)).isEqualTo(fresh);
     assertThat(staged().blocks()).isZero();
-    Attributes committed = mount.vfs.attributes(added);
+    Attributes committed = mount.vfs.attributes().get(added);
     assertThat(committed.ctimeSeconds()).isEqualTo(shown.ctimeSeconds());
     assertThat(committed.ctimeNanos())
         .as("to programs nothing changes")
@@ -73,17 +73,17 @@ class WritebackVfsTest extends WritebackFixture {
   @Test
   void processes_that_close_a_new_file_together_bring_its_attributes_once() throws Exception {
     for (int round = 0; round < 20; round++) {
-      Vfs.OpenResult opened =
-          mount.vfs.createOpen(CALLER, mount.vfs.root(), name("f" + round), 0600);
-      InodeId file = mount.vfs.inodeOf(opened.handle());
-      mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(round, 1000)));
-      mount.vfs.setAttributes(set(file).setMode(0644));
+      OpenResult opened =
+          mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("f" + round), 0600);
+      InodeId file = mount.vfs.handles().inodeOf(opened.handle());
+      mount.vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(random(round, 1000)));
+      mount.vfs.attributes().set(set(file).setMode(0644));
       List<FutureTask<Void>> closes = new ArrayList<>();
       for (int process = 0; process < 4; process++) {
         closes.add(
             new FutureTask<>(
                 () -> {
-                  mount.vfs.flushOnClose(opened.handle());
+                  mount.vfs.writes().flushOnClose(opened.handle());
                   return null;
                 }));
       }
@@ -91,7 +91,7 @@ class WritebackVfsTest extends WritebackFixture {
       for (FutureTask<Void> close : closes) {
         close.get(30, TimeUnit.SECONDS);
       }
-      mount.vfs.release(opened.handle());
+      mount.vfs.handles().release(opened.handle());
       assertThat(other.namespace.freshAttributes(file).mode()).isEqualTo(0644);
     }
     assertThat(mount.requests("SET_ATTRIBUTES")).isLessThanOrEqualTo(20);
@@ -104,13 +104,17 @@ class WritebackVfsTest extends WritebackFixture {
     int blocks = 20;
     objects.hold(Operation.PUT);
     objects.failNth(Operation.PUT, blocks, ObjectStoreException.Kind.UNREACHABLE);
-    Vfs.OpenResult opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
-    InodeId file = mount.vfs.inodeOf(opened.handle());
+    OpenResult opened =
+        mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
+    InodeId file = mount.vfs.handles().inodeOf(opened.handle());
     for (int block = 0; block < blocks; block++) {
-      mount.vfs.write(opened.handle(), (long) block << 22, ByteBuffer.wrap(random(block, 1000)));
+      mount
+          .vfs
+          .writes()
+          .write(opened.handle(), (long) block << 22, ByteBuffer.wrap(random(block, 1000)));
     }
-    mount.vfs.flushOnClose(opened.handle());
-    mount.vfs.release(opened.handle());
+    mount.vfs.writes().flushOnClose(opened.handle());
+    mount.vfs.handles().release(opened.handle());
     awaitThat("all are on their way", () -> objects.held(Operation.PUT) == blocks);
     shut(); // for those that are tried again
     objects.release(Operation.PUT);
@@ -118,7 +122,7 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(read(other, file)).isEmpty();
     awaitUploaded();
     assertThat(read(other, file)).isEqualTo(read(mount, file));
-    assertThat(other.vfs.attributes(file).length()).isEqualTo(((blocks - 1L) << 22) + 1000);
+    assertThat(other.vfs.attributes().get(file).length()).isEqualTo(((blocks - 1L) << 22) + 1000);
   }
 
   @ParameterizedTest
@@ -126,19 +130,20 @@ class WritebackVfsTest extends WritebackFixture {
   void who_closes_a_file_that_others_see_with_zeros_waits_for_its_upload(boolean isAllocated)
       throws Exception {
     byte[] content = random(1, 9_000_000);
-    Vfs.OpenResult opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
-    InodeId file = mount.vfs.inodeOf(opened.handle());
+    OpenResult opened =
+        mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
+    InodeId file = mount.vfs.handles().inodeOf(opened.handle());
     if (isAllocated) {
       mount.vfs.space().allocate(opened.handle(), 0, content.length, false);
     } else {
-      mount.vfs.setAttributes(set(file).setLength(content.length));
+      mount.vfs.attributes().set(set(file).setLength(content.length));
     }
     objects.hold(Operation.PUT);
-    mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
+    mount.vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content));
     FutureTask<Void> close =
         new FutureTask<>(
             () -> {
-              mount.vfs.flushOnClose(opened.handle());
+              mount.vfs.writes().flushOnClose(opened.handle());
               return null;
             });
     Thread closing = new Thread(close);
@@ -148,7 +153,7 @@ class WritebackVfsTest extends WritebackFixture {
     objects.release(Operation.PUT);
     close.get(LONG.toSeconds(), TimeUnit.SECONDS);
     assertThat(read(other, file)).isEqualTo(content);
-    mount.vfs.release(opened.handle());
+    mount.vfs.handles().release(opened.handle());
   }
 
   @Test
@@ -156,13 +161,13 @@ class WritebackVfsTest extends WritebackFixture {
     shut();
     InodeId file = write("file", random(1, 5_000_000));
     mount.meta.opens().reportNow(); // that it is closed
-    other.vfs.unlink(other.vfs.root(), name("file"));
+    other.vfs.entries().unlink(other.vfs.root(), name("file"));
     awaitUploaded();
     assertThat(staged().files()).isZero();
     String prefix = mount.meta.fileSystem().getUuid() + "/data/";
     awaitThat(
         "the end of its objects", () -> mount.objects.list(prefix, null, 10).objects().isEmpty());
-    assertThatThrownBy(() -> mount.vfs.open(file, Vfs.OpenMode.READ))
+    assertThatThrownBy(() -> mount.vfs.handles().open(file, OpenMode.READ))
         .isInstanceOf(IOException.class);
   }
 
@@ -171,8 +176,8 @@ class WritebackVfsTest extends WritebackFixture {
       throws Exception {
     shut();
     InodeId file = write("file", random(1, 5_000_000));
-    mount.vfs.setAttributes(set(file).setLength(0));
-    assertThat(mount.vfs.attributes(file).length()).isZero();
+    mount.vfs.attributes().set(set(file).setLength(0));
+    assertThat(mount.vfs.attributes().get(file).length()).isZero();
     byte[] news = random(2, 100);
     overwrite(file, 0, news);
     assertThat(read(mount, file)).isEqualTo(news);
@@ -189,7 +194,7 @@ class WritebackVfsTest extends WritebackFixture {
     InodeId file = write("file", content);
     Thread release = new Thread(objects::heal);
     release.start();
-    mount.vfs.setAttributes(set(file).setLength(1000));
+    mount.vfs.attributes().set(set(file).setLength(1000));
     release.join();
     assertThat(read(mount, file)).isEqualTo(Arrays.copyOf(content, 1000));
     assertThat(read(other, file)).isEqualTo(Arrays.copyOf(content, 1000));
@@ -201,31 +206,34 @@ class WritebackVfsTest extends WritebackFixture {
     shut();
     InodeId file = write("file", random(1, 1000));
     InodeId lost = write("lost", random(1, 1000));
-    mount.vfs.setAttributes(set(file).setMtime(Timestamp.newBuilder().setSeconds(1_000_000)));
-    mount.vfs.setAttributes(set(lost).setMtime(Timestamp.newBuilder().setSeconds(2_000_000)));
-    assertThat(mount.vfs.attributes(file).mtimeSeconds()).isEqualTo(1_000_000);
-    assertThat(mount.vfs.attributes(file).length()).isEqualTo(1000);
+    mount.vfs.attributes().set(set(file).setMtime(Timestamp.newBuilder().setSeconds(1_000_000)));
+    mount.vfs.attributes().set(set(lost).setMtime(Timestamp.newBuilder().setSeconds(2_000_000)));
+    assertThat(mount.vfs.attributes().get(file).mtimeSeconds()).isEqualTo(1_000_000);
+    assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(1000);
     crash(false);
     awaitUploaded();
     other.dropCaches();
-    assertThat(other.vfs.attributes(file).mtimeSeconds()).isEqualTo(1_000_000);
-    assertThat(other.vfs.attributes(lost).mtimeSeconds()).isEqualTo(2_000_000);
+    assertThat(other.vfs.attributes().get(file).mtimeSeconds()).isEqualTo(1_000_000);
+    assertThat(other.vfs.attributes().get(lost).mtimeSeconds()).isEqualTo(2_000_000);
     assertThat(read(other, file)).hasSize(1000);
   }
 
   @Test
   void attributes_set_while_a_file_is_written_are_safe_when_its_close_returns() throws Exception {
     shut();
-    Vfs.OpenResult opened =
-        mount.vfs.createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name("file"), 0600);
-    InodeId file = mount.vfs.inodeOf(opened.handle());
-    mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(1, 1000)));
-    mount.vfs.setAttributes(set(file).setMtime(Timestamp.newBuilder().setSeconds(1_000_000)));
-    mount.vfs.setAttributes(set(file).setUid(7));
-    mount.vfs.setAttributes(set(file).setMode(0444));
-    assertThat(mount.vfs.attributes(file).mode()).isEqualTo(0444);
-    mount.vfs.flushOnClose(opened.handle());
-    mount.vfs.release(opened.handle());
+    OpenResult opened =
+        mount
+            .vfs
+            .handles()
+            .createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name("file"), 0600);
+    InodeId file = mount.vfs.handles().inodeOf(opened.handle());
+    mount.vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(random(1, 1000)));
+    mount.vfs.attributes().set(set(file).setMtime(Timestamp.newBuilder().setSeconds(1_000_000)));
+    mount.vfs.attributes().set(set(file).setUid(7));
+    mount.vfs.attributes().set(set(file).setMode(0444));
+    assertThat(mount.vfs.attributes().get(file).mode()).isEqualTo(0444);
+    mount.vfs.writes().flushOnClose(opened.handle());
+    mount.vfs.handles().release(opened.handle());
     assertThat(mount.requests("SET_ATTRIBUTES")).isEqualTo(1);
     crash(false);
     awaitUploaded();
@@ -246,7 +254,7 @@ class WritebackVfsTest extends WritebackFixture {
             () -> {
               mount
                   .vfs
-                  .renames()
+                  .entries()
                   .rename(mount.vfs.root(), name("temporary"), mount.vfs.root(), name("final"));
               return null;
             });
@@ -256,7 +264,7 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(rename.isDone()).as("renamed before it was uploaded").isFalse();
     objects.heal();
     rename.get(LONG.toSeconds(), TimeUnit.SECONDS);
-    assertThat(other.vfs.lookup(other.vfs.root(), name("final"))).isEqualTo(file);
+    assertThat(other.vfs.paths().child(other.vfs.root(), name("final"))).isEqualTo(file);
     assertThat(read(other, file)).isEqualTo(content);
   }
 
@@ -275,7 +283,7 @@ class WritebackVfsTest extends WritebackFixture {
       new Thread(writing).start();
       mount
           .vfs
-          .renames()
+          .entries()
           .rename(mount.vfs.root(), name(before), mount.vfs.root(), name("after" + i));
       writing.get(LONG.toSeconds(), TimeUnit.SECONDS);
     }
@@ -375,14 +383,14 @@ class WritebackVfsTest extends WritebackFixture {
         }
         case 1 -> crash(shut);
         case 2 -> {
-          mount.vfs.setAttributes(set(file).setLength(0));
+          mount.vfs.attributes().set(set(file).setLength(0));
           Arrays.fill(expected, (byte) 0);
           length = 0;
         }
         case 3 -> {
           if (!shut) {
             int cut = random.nextInt(length + 1);
-            mount.vfs.setAttributes(set(file).setLength(cut));
+            mount.vfs.attributes().set(set(file).setLength(cut));
             Arrays.fill(expected, cut, expected.length, (byte) 0);
             length = cut;
           }

@@ -15,6 +15,8 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockExtent;
@@ -122,18 +124,19 @@ class DefragmenterTest {
   private InodeId fragmented(InodeId directory, String file, int pieces, int bytes)
       throws IOException {
     byte[] content = random(pieces, pieces * bytes);
-    Vfs.OpenResult one = vfs.createOpen(CALLER, directory, name(file), 0644);
-    Vfs.OpenResult two = vfs.createOpen(CALLER, directory, name(file + ".other"), 0644);
-    InodeId inode = vfs.inodeOf(one.handle());
+    OpenResult one = vfs.handles().createOpen(CALLER, directory, name(file), 0644);
+    OpenResult two = vfs.handles().createOpen(CALLER, directory, name(file + ".other"), 0644);
+    InodeId inode = vfs.handles().inodeOf(one.handle());
     for (int i = 0; i < pieces; i++) {
-      vfs.write(one.handle(), (long) i * bytes, ByteBuffer.wrap(content, i * bytes, bytes));
-      vfs.flush(one.handle());
-      vfs.write(two.handle(), i * 4096L, ByteBuffer.wrap(random(1, 4096)));
-      vfs.flush(two.handle());
+      vfs.writes()
+          .write(one.handle(), (long) i * bytes, ByteBuffer.wrap(content, i * bytes, bytes));
+      vfs.writes().flush(one.handle());
+      vfs.writes().write(two.handle(), i * 4096L, ByteBuffer.wrap(random(1, 4096)));
+      vfs.writes().flush(two.handle());
     }
-    vfs.release(one.handle());
-    vfs.release(two.handle());
-    vfs.unlink(directory, name(file + ".other"));
+    vfs.handles().release(one.handle());
+    vfs.handles().release(two.handle());
+    vfs.entries().unlink(directory, name(file + ".other"));
     mount.meta.opens().reportNow();
     assertThat(extents(inode)).as("pieces of the first chunk").isGreaterThan(pieces / 2);
     return inode;
@@ -150,21 +153,21 @@ class DefragmenterTest {
   }
 
   private byte[] read(Vfs from, InodeId inode, int bytes) throws IOException {
-    long handle = from.open(inode, Vfs.OpenMode.READ).handle();
+    long handle = from.handles().open(inode, OpenMode.READ).handle();
     try {
       ByteBuffer dst = ByteBuffer.allocate(bytes);
-      while (dst.hasRemaining() && from.read(handle, dst.position(), dst) > 0) {}
+      while (dst.hasRemaining() && from.reads().read(handle, dst.position(), dst) > 0) {}
       return Arrays.copyOf(dst.array(), dst.position());
     } finally {
-      from.release(handle);
+      from.handles().release(handle);
     }
   }
 
   private void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
-    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
-    vfs.write(handle, offset, ByteBuffer.wrap(content));
-    vfs.flush(handle);
-    vfs.release(handle);
+    long handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
+    vfs.writes().write(handle, offset, ByteBuffer.wrap(content));
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
     mount.meta.opens().reportNow();
   }
 
@@ -240,9 +243,10 @@ class DefragmenterTest {
 
   @Test
   void a_file_in_pieces_becomes_one_and_nothing_else_changes() throws Exception {
-    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
+    InodeId directory =
+        vfs.entries().make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
     InodeId inode = fragmented(directory, "f", 20, 40_000);
-    vfs.renames().link(inode, root, name("same"));
+    vfs.entries().link(inode, root, name("same"));
     byte[] content = random(20, 800_000);
     Attributes before = mount.namespace.freshAttributes(inode);
     FragmentationTotals found = survey();
@@ -338,7 +342,7 @@ class DefragmenterTest {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     byte[] content = random(5, 200_000);
     double entries = entriesAfterRemount();
-    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
+    long handle = vfs.handles().open(inode, OpenMode.WRITE).handle();
     FragmentationTotals after = defragment();
     assertThat(ends)
         .containsExactly(
@@ -347,10 +351,10 @@ class DefragmenterTest {
     assertThat(after.fragmentedFiles()).isEqualTo(1);
     assertThat(entries()).isEqualTo(entries);
 
-    vfs.write(handle, 10, ByteBuffer.wrap(new byte[] {1, 2, 3}));
-    vfs.flush(handle);
+    vfs.writes().write(handle, 10, ByteBuffer.wrap(new byte[] {1, 2, 3}));
+    vfs.writes().flush(handle);
     System.arraycopy(new byte[] {1, 2, 3}, 0, content, 10, 3);
-    vfs.release(handle);
+    vfs.handles().release(handle);
     mount.meta.opens().reportNow();
     assertThat(defragment().fragmentedFiles()).isZero();
     assertContent(inode, content);
@@ -361,7 +365,7 @@ class DefragmenterTest {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     byte[] content = random(5, 200_000);
     Map<String, Long> handles = new HashMap<>();
-    whileFlushing = () -> handles.put("f", vfs.open(inode, Vfs.OpenMode.WRITE).handle());
+    whileFlushing = () -> handles.put("f", vfs.handles().open(inode, OpenMode.WRITE).handle());
     defragment();
     assertThat(ends)
         .extracting(DefragResult::kind)
@@ -369,9 +373,9 @@ class DefragmenterTest {
     assertThat(extents(inode)).isGreaterThanOrEqualTo(5);
 
     long handle = handles.get("f");
-    vfs.write(handle, 0, ByteBuffer.wrap(new byte[] {7}));
-    vfs.flush(handle);
-    vfs.release(handle);
+    vfs.writes().write(handle, 0, ByteBuffer.wrap(new byte[] {7}));
+    vfs.writes().flush(handle);
+    vfs.handles().release(handle);
     content[0] = 7;
     assertContent(inode, content);
   }
@@ -415,19 +419,19 @@ class DefragmenterTest {
   }
 
   private void truncate(InodeId inode, long length) throws IOException {
-    vfs.setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setLength(length));
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(inode.value()).setLength(length));
   }
 
   @Test
   void the_chunks_of_a_long_file_lie_one_behind_the_other() throws Exception {
     byte[] content = random(70, 70 * MIB);
-    Vfs.OpenResult file = vfs.createOpen(CALLER, root, name("f"), 0644);
-    InodeId inode = vfs.inodeOf(file.handle());
+    OpenResult file = vfs.handles().createOpen(CALLER, root, name("f"), 0644);
+    InodeId inode = vfs.handles().inodeOf(file.handle());
     for (int at = 65 * MIB; at >= 0; at -= 5 * MIB) { // so no piece lies behind the one before it
-      vfs.write(file.handle(), at, ByteBuffer.wrap(content, at, 5 * MIB));
-      vfs.flush(file.handle());
+      vfs.writes().write(file.handle(), at, ByteBuffer.wrap(content, at, 5 * MIB));
+      vfs.writes().flush(file.handle());
     }
-    vfs.release(file.handle());
+    vfs.handles().release(file.handle());
     mount.meta.opens().reportNow();
     assertThat(chunk(inode, 1)).as("pieces of the second chunk").hasSizeGreaterThan(1);
     double entries = entriesAfterRemount();
@@ -450,13 +454,13 @@ class DefragmenterTest {
     try {
       while (true) {
         String filler = "filler" + fillers.size();
-        Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(filler), 0644);
+        OpenResult opened = vfs.handles().createOpen(CALLER, root, name(filler), 0644);
         fillers.add(filler);
         try {
-          vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(1, MIB)));
-          vfs.flush(opened.handle());
+          vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(random(1, MIB)));
+          vfs.writes().flush(opened.handle());
         } finally {
-          vfs.release(opened.handle());
+          vfs.handles().release(opened.handle());
         }
       }
     } catch (IOException e) {
@@ -464,7 +468,7 @@ class DefragmenterTest {
     }
     long used = used();
     for (int i = 10; i < 20; i += 2) {
-      vfs.unlink(root, name(fillers.get(i)));
+      vfs.entries().unlink(root, name(fillers.get(i)));
     }
     mount.meta.opens().reportNow();
     while (used() > used - 5 * MIB / 4096) {

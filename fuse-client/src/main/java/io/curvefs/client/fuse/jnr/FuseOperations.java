@@ -6,13 +6,13 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.FileSystemUsage;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.vfs.NameResolver;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.client.vfs.Vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -175,7 +175,7 @@ final class FuseOperations {
     try {
       found =
           isDots
-              ? vfs.lookupDots(directory, name.equals(DOT_DOT))
+              ? vfs.paths().lookupDots(directory, name.equals(DOT_DOT))
               : vfs.paths().lookup(directory, name);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
@@ -221,13 +221,14 @@ final class FuseOperations {
       long request, long parent, long nameAddress, FileType type, int mode, int device)
       throws IOException {
     Attributes made =
-        vfs.make(
-            replies.caller(request),
-            requests.inode(parent),
-            FuseRequestRunner.name(nameAddress),
-            type,
-            StatLayout.permissions(mode),
-            device);
+        vfs.entries()
+            .make(
+                replies.caller(request),
+                requests.inode(parent),
+                FuseRequestRunner.name(nameAddress),
+                type,
+                StatLayout.permissions(mode),
+                device);
     replyEntry(request, parent, nameAddress, made);
   }
 
@@ -237,15 +238,16 @@ final class FuseOperations {
         request,
         parent,
         nameAddress,
-        vfs.symlink(
-            replies.caller(request),
-            requests.inode(parent),
-            FuseRequestRunner.name(nameAddress),
-            FuseRequestRunner.name(target)));
+        vfs.entries()
+            .symlink(
+                replies.caller(request),
+                requests.inode(parent),
+                FuseRequestRunner.name(nameAddress),
+                FuseRequestRunner.name(target)));
   }
 
   private void link(long request, long inode, long newParent, long newName) throws IOException {
-    vfs.renames()
+    vfs.entries()
         .link(requests.inode(inode), requests.inode(newParent), FuseRequestRunner.name(newName));
     // The kernel takes the file length from this reply, so the attributes must include uncommitted
     // writes.
@@ -254,13 +256,13 @@ final class FuseOperations {
 
   private void unlink(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
-    vfs.unlink(requests.inode(parent), name);
+    vfs.entries().unlink(requests.inode(parent), name);
     replies.done(request);
   }
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
-    vfs.removeDirectory(requests.inode(parent), name);
+    vfs.entries().removeDirectory(requests.inode(parent), name);
     replies.done(request);
   }
 
@@ -271,16 +273,16 @@ final class FuseOperations {
     ByteString source = FuseRequestRunner.name(nameAddress);
     ByteString target = FuseRequestRunner.name(newName);
     switch (opcodeShim.renameFlags()) {
-      case 0 -> vfs.renames().rename(from, source, to, target);
-      case NO_REPLACE -> vfs.renames().renameNoReplace(from, source, to, target);
-      case EXCHANGE -> vfs.renames().exchange(from, source, to, target);
+      case 0 -> vfs.entries().rename(from, source, to, target);
+      case NO_REPLACE -> vfs.entries().renameNoReplace(from, source, to, target);
+      case EXCHANGE -> vfs.entries().exchange(from, source, to, target);
       default -> throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     replies.done(request);
   }
 
   private void readlink(long request, long inode) throws IOException {
-    ByteString target = vfs.readLink(requests.inode(inode));
+    ByteString target = vfs.paths().readLink(requests.inode(inode));
     replies.link(request, target.toByteArray());
   }
 
@@ -295,7 +297,7 @@ final class FuseOperations {
    * attributes.
    */
   private Attributes attributes(InodeId inode) throws ErrorCodeException {
-    Attributes found = vfs.attributes(inode);
+    Attributes found = vfs.attributes().get(inode);
     if (noOpen) {
       pages.await();
     }
@@ -309,10 +311,10 @@ final class FuseOperations {
     // The kernel leaves it to the file system to clear setuid and setgid on an owner change. An
     // empty setattr, sent before a write or fallocate, requests only that.
     if (opcodeShim.clearsSetuid() || set.hasUid() || set.hasGid() || toSet == 0) {
-      vfs.clearSetuidBits(set, replies.credentials(request));
+      vfs.attributes().clearSetuidBits(set, replies.credentials(request));
     }
-    vfs.setAttributes(set);
-    replies.attributes(request, vfs.attributes(requests.inode(inode)));
+    vfs.attributes().set(set);
+    replies.attributes(request, vfs.attributes().get(requests.inode(inode)));
   }
 
   private void statfs(long request, long inode) throws IOException {
@@ -329,37 +331,38 @@ final class FuseOperations {
     releaseUndelivered(
         FuseOperation.CREATE,
         handle -> {
-          if (vfs.isOpen(handle)) {
-            vfs.release(handle);
+          if (vfs.handles().isOpen(handle)) {
+            vfs.handles().release(handle);
           }
         });
-    Vfs.OpenResult opened;
+    OpenResult opened;
     try {
       opened =
-          vfs.createOpen(
-              replies.caller(request),
-              requests.inode(parent),
-              FuseRequestRunner.name(nameAddress),
-              StatLayout.permissions((int) mode));
+          vfs.handles()
+              .createOpen(
+                  replies.caller(request),
+                  requests.inode(parent),
+                  FuseRequestRunner.name(nameAddress),
+                  StatLayout.permissions((int) mode));
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EEXIST || (FuseReplies.flags(fileInfo) & EXCLUSIVE) != 0) {
         throw e;
       }
       // Another host created the file first: ESTALE makes the kernel repeat the lookup and open the
       // existing file.
-      vfs.invalidateName(requests.inode(parent), FuseRequestRunner.name(nameAddress));
+      vfs.paths().invalidateName(requests.inode(parent), FuseRequestRunner.name(nameAddress));
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     long handle = opened.handle();
     boolean delivered = false;
     try {
-      Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
+      Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
       delivered =
           replies.created(
               request, fileInfo, handle, attributes, entryTimeout(parent, nameAddress, attributes));
     } finally {
       if (!delivered) {
-        abortOpen(FuseOperation.CREATE, () -> vfs.release(handle));
+        abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
       }
     }
   }
@@ -382,16 +385,19 @@ final class FuseOperations {
     if (vfs.paths().isRetry(thread) && access == OpenMode.APPEND) {
       access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
     }
-    Vfs.OpenResult opened = vfs.open(requests.inode(inode), access);
+    OpenResult opened = vfs.handles().open(requests.inode(inode), access);
     long handle = opened.handle();
     boolean delivered = false;
     int local =
-        passthroughFiles == null ? 0 : passthroughFiles.open(inode, () -> vfs.localCopy(handle));
+        passthroughFiles == null
+            ? 0
+            : passthroughFiles.open(inode, () -> vfs.reads().localCopy(handle));
     try {
       if (opened.lengthChanged()) {
-        vfs.refreshLength(handle, () -> invalidateAttributes.accept(inode));
+        vfs.handles().refreshLength(handle, () -> invalidateAttributes.accept(inode));
       }
-      if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) != WRITE_ONLY && vfs.hasStaleLength(handle)) {
+      if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) != WRITE_ONLY
+          && vfs.reads().hasStaleLength(handle)) {
         delivered = replies.openedDirect(request, fileInfo, handle);
         return;
       }
@@ -416,10 +422,10 @@ final class FuseOperations {
       throws IOException {
     boolean fillsPages = usesPageCache(fileInfo);
     if (fillsPages && !noOpen) {
-      vfs.races(FuseReplies.handle(fileInfo)).add(opcodeShim.uniqueId(), offset, size);
+      vfs.reads().races(FuseReplies.handle(fileInfo)).add(opcodeShim.uniqueId(), offset, size);
     }
     try (PagedBytesRange cached =
-        noOpen ? null : vfs.borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
+        noOpen ? null : vfs.reads().borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
       if (cached != null) {
         metrics.read(cached.length());
         replies.data(request, cached.buffers());
@@ -429,11 +435,11 @@ final class FuseOperations {
     ByteBuffer data = replies.dataBuffer();
     data.limit((int) Math.min(size, data.capacity()));
     if (noOpen) {
-      vfs.readUnopened(requests.inode(inode), offset, data);
+      vfs.reads().readUnopened(requests.inode(inode), offset, data);
     } else if (!fillsPages) {
-      vfs.read(FuseReplies.handle(fileInfo), offset, data);
+      vfs.reads().read(FuseReplies.handle(fileInfo), offset, data);
     } else {
-      vfs.readPages(FuseReplies.handle(fileInfo), offset, data);
+      vfs.reads().readPages(FuseReplies.handle(fileInfo), offset, data);
     }
     if (fillsPages && size > PAGE_BYTES && data.remaining() >= PAGE_BYTES) {
       // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
@@ -449,20 +455,20 @@ final class FuseOperations {
     long handle = FuseReplies.handle(fileInfo);
     ByteBuffer data = NativeMemory.buffer(buffer, (int) size);
     if (opcodeShim.clearsSetuid()
-        && vfs.clearSetuidBits(requests.inode(inode), replies.credentials(request))) {
+        && vfs.attributes().clearSetuidBits(requests.inode(inode), replies.credentials(request))) {
       invalidateAttributes.accept(inode);
     }
     int written = (int) size;
     if (FuseReplies.isMmapWriteback(fileInfo)) {
-      vfs.writeFully(handle, offset, data);
+      vfs.writes().writeFully(handle, offset, data);
     } else {
       // The parts of a direct write arrive in any order, so they must keep the offsets that the
       // kernel assigned.
       boolean appends = (FuseReplies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
-      long at = appends ? vfs.appendOffset(handle, offset) : offset;
-      written = vfs.write(handle, at, data);
+      long at = appends ? vfs.writes().appendOffset(handle, offset) : offset;
+      written = vfs.writes().write(handle, at, data);
       if (appends) {
-        vfs.onAppended(handle, offset + written, at + written);
+        vfs.writes().onAppended(handle, offset + written, at + written);
       }
       if (at != offset) {
         pages.onStale(requests.inode(inode)); // the kernel cached the data at the wrong offset
@@ -479,7 +485,8 @@ final class FuseOperations {
   private boolean leavesStalePages(long fileInfo, long offset, long size) throws IOException {
     return !usesPageCache(fileInfo) // older kernels invalidate pages only for O_DIRECT
         || isResent() // it is unknown which reads an earlier worker has served
-        || vfs.races(FuseReplies.handle(fileInfo))
+        || vfs.reads()
+            .races(FuseReplies.handle(fileInfo))
             .hasOvertaken(opcodeShim.uniqueId(), offset, size);
   }
 
@@ -501,7 +508,7 @@ final class FuseOperations {
       return;
     }
     try {
-      vfs.flushOnClose(FuseReplies.handle(fileInfo));
+      vfs.writes().flushOnClose(FuseReplies.handle(fileInfo));
     } finally {
       vfs.locks().closed(requests.inode(inode), FuseReplies.lockOwner(fileInfo));
     }
@@ -510,7 +517,7 @@ final class FuseOperations {
 
   private void fsync(long request, long inode, long dataOnly, long fileInfo) throws IOException {
     if (!noOpen) {
-      vfs.flush(FuseReplies.handle(fileInfo));
+      vfs.writes().flush(FuseReplies.handle(fileInfo));
     }
     replies.done(request);
   }
@@ -522,7 +529,7 @@ final class FuseOperations {
 
   /** An earlier worker may have released the handle without replying. */
   private void closeIfOpen(long inode, long handle) throws IOException {
-    if (vfs.isOpen(handle)) {
+    if (vfs.handles().isOpen(handle)) {
       close(inode, handle);
     }
   }
@@ -531,7 +538,7 @@ final class FuseOperations {
     if (passthroughFiles != null) {
       passthroughFiles.close(inode);
     }
-    vfs.release(handle);
+    vfs.handles().release(handle);
   }
 
   // ---- directories ----

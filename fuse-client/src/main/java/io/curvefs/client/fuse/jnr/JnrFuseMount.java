@@ -124,7 +124,8 @@ public final class JnrFuseMount {
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
             ? null
-            : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics, state, vfs.openInodes());
+            : new PassthroughFiles(
+                libFuse.fuse_chan_fd(channel), metrics, state, vfs.handles().openInodes());
     this.inFlight =
         new InFlightFuseRequests(
             FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);

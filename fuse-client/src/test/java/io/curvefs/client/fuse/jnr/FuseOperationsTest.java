@@ -122,6 +122,7 @@ class FuseOperationsTest {
   private long file(String file) throws IOException {
     return mount
         .vfs
+        .entries()
         .make(
             new CallerIdentity(0, 0),
             mount.vfs.root(),
@@ -162,7 +163,7 @@ class FuseOperationsTest {
 
   /** So that the release that follows is refused. */
   private int releasedBefore() throws IOException {
-    mount.vfs.release(FuseReplies.handle(fileInfo));
+    mount.vfs.handles().release(FuseReplies.handle(fileInfo));
     return GONE;
   }
 

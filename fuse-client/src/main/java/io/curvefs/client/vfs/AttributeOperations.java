@@ -1,0 +1,131 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.time.Duration;
+
+/** Implements getattr and setattr, in order with this mount's uncommitted writes. Thread-safe. */
+public final class AttributeOperations {
+  private static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final KernelCacheTracker kernelCache;
+  private final VfsOptions options;
+
+  AttributeOperations(
+      NamespaceClient namespace,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      KernelCacheTracker kernelCache,
+      VfsOptions options) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.kernelCache = kernelCache;
+    this.options = options;
+  }
+
+  /** Returns the attributes as seen by this mount, including its own uncommitted writes. */
+  public Attributes get(InodeId inode) throws ErrorCodeException {
+    FileIo open = files.find(inode);
+    return open == null
+        ? fetchAndRecordAttributes(inode)
+        : open.withUncommitted(() -> fetchAndRecordAttributes(inode));
+  }
+
+  /**
+   * Fetches attributes and records them as returned to the kernel. The root falls back to cached
+   * attributes: every control request (such as for statistics) and unmount first stats the root,
+   * and a metaserver outage must not block them.
+   */
+  private Attributes fetchAndRecordAttributes(InodeId inode) throws ErrorCodeException {
+    Attributes attributes =
+        inode.equals(options.root())
+            ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
+            : namespace.attributes(inode);
+    kernelCache.recordAttributes(attributes);
+    return attributes;
+  }
+
+  /**
+   * Changes attributes, ordered after earlier writes. For a new file that is being written, the
+   * change may be deferred and is then committed, or lost, together with the data.
+   *
+   * @return the attributes as they are, or will be, at the metaserver
+   */
+  public Attributes set(SetAttributes.Builder set) throws IOException {
+    options.requireWritable();
+    InodeId inode = new InodeId(set.getInode());
+    if (!set.hasLength()) {
+      FileIo open = files.find(inode);
+      if (open == null) {
+        return namespace.setAttributesOnce(set);
+      }
+      // Checked last, because the final flush may start at any moment and miss the change.
+      return mayDefer(set, inode) && open.attachToCommit(set) && !files.refusesWrites()
+          ? get(inode)
+          : open.setAttributes(set, () -> namespace.setAttributesOnce(set));
+    }
+    return files.withContent(
+        inode,
+        file -> {
+          quotas.chargeGrowth(file, set.getLength());
+          Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
+          kernelCache.changedLocally(inode, after.dataVersion());
+          file.changed();
+          files.onTruncated(inode);
+          return after;
+        });
+  }
+
+  /**
+   * Whether a change may become visible late, or be lost with data that cannot be written. This
+   * holds if other mounts see the file as empty and the change revokes no permission.
+   */
+  private boolean mayDefer(SetAttributes.Builder set, InodeId inode) throws ErrorCodeException {
+    Attributes last = namespace.lastCached(inode);
+    return last != null
+        && last.length() == 0
+        && !AttributesToCommit.revokesPermissions(set, get(inode));
+  }
+
+  /**
+   * Extends an attribute change to clear setuid and setgid, unless it sets the mode itself.
+   *
+   * @param caller the caller, which lacks the privilege to preserve these bits
+   */
+  public void clearSetuidBits(SetAttributes.Builder set, ControlXattrs.CallerCredentials caller)
+      throws ErrorCodeException {
+    if (!set.hasMode()) {
+      Attributes now = get(new InodeId(set.getInode()));
+      int mode = SetuidBits.clearedMode(now, caller);
+      if (mode != now.mode()) {
+        set.setMode(mode);
+      }
+    }
+  }
+
+  /**
+   * Clears setuid and setgid on a write by a caller that lacks the privilege to preserve them.
+   *
+   * @return whether any bit was cleared
+   */
+  public boolean clearSetuidBits(InodeId inode, ControlXattrs.CallerCredentials caller)
+      throws IOException {
+    Attributes last = namespace.lastKnown(inode);
+    int mode = SetuidBits.clearedMode(last, caller);
+    if (mode == last.mode()) {
+      return false;
+    }
+    set(SetAttributes.newBuilder().setInode(inode.value()).setMode(mode));
+    return true;
+  }
+}

@@ -1,0 +1,123 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+
+/**
+ * Creates, removes, renames and links directory entries. Rename and link first commit the file's
+ * written data so that other mounts see it, because many programs replace a file with one that they
+ * have not closed yet. Thread-safe.
+ */
+public final class EntryOperations {
+  private static final int SYMLINK_MODE = 0777;
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final VfsOptions options;
+
+  EntryOperations(
+      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, VfsOptions options) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.options = options;
+  }
+
+  /** Creates an inode of any type except a symlink, for mknod(2) and mkdir(2). */
+  public Attributes make(
+      CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
+      throws ErrorCodeException {
+    return namespace
+        .mutator()
+        .create(prepareCreate(caller, parent, name, type, mode).setRdev(rdev));
+  }
+
+  public Attributes symlink(
+      CallerIdentity caller, InodeId parent, ByteString name, ByteString target)
+      throws ErrorCodeException {
+    CallerIdentity unmasked = new CallerIdentity(caller.uid(), caller.gid());
+    return namespace
+        .mutator()
+        .create(
+            prepareCreate(unmasked, parent, name, FileType.SYMLINK, SYMLINK_MODE)
+                .setSymlinkTarget(target));
+  }
+
+  /** Charges a new inode to the quotas, and returns the request that creates it. */
+  Create.Builder prepareCreate(
+      CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode)
+      throws ErrorCodeException {
+    options.requireWritable();
+    if (!namespace.isAlreadyApplied()) {
+      quotas.chargeCreate(parent, 0, 1);
+    }
+    return Create.newBuilder()
+        .setParent(parent.value())
+        .setName(name)
+        .setType(type)
+        .setMode(mode & ~caller.umask())
+        .setMasked(mode & caller.umask())
+        .setUid(caller.uid())
+        .setGid(caller.gid());
+  }
+
+  public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
+    options.requireWritable();
+    namespace.mutator().unlink(parent, name);
+  }
+
+  public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
+    options.requireWritable();
+    namespace.mutator().removeDirectory(parent, name);
+  }
+
+  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws IOException {
+    prepareRename(parent, name, newParent);
+    namespace.mutator().rename(parent, name, newParent, newName);
+  }
+
+  /** Renames unless the new name exists: renameat2(2) with RENAME_NOREPLACE. */
+  public void renameNoReplace(
+      InodeId parent, ByteString name, InodeId newParent, ByteString newName) throws IOException {
+    prepareRename(parent, name, newParent);
+    namespace.mutator().renameNoReplace(parent, name, newParent, newName);
+  }
+
+  /** renameat2(2) with RENAME_EXCHANGE. */
+  public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
+      throws IOException {
+    prepareRename(parent, name, otherParent);
+    prepareRename(otherParent, otherName, parent);
+    namespace.mutator().exchange(parent, name, otherParent, otherName);
+  }
+
+  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
+    options.requireWritable();
+    if (!namespace.isAlreadyApplied()) {
+      files.publish(inode);
+    }
+    return namespace.mutator().link(inode, parent, name);
+  }
+
+  private void prepareRename(InodeId parent, ByteString name, InodeId newParent)
+      throws IOException {
+    options.requireWritable();
+    if (namespace.isAlreadyApplied()) {
+      return;
+    }
+    if (files.mayHaveUncommitted()) {
+      files.publish(namespace.child(parent, name));
+    }
+    if (!parent.equals(newParent)) {
+      quotas.chargeMove(parent, name, newParent);
+    }
+  }
+}

@@ -1,0 +1,138 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.lease.LeaseClock;
+import io.curvefs.client.vfs.OpenFiles.HandleOwner;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * Opens and releases file handles, and decides at each open whether the kernel's caches of the file
+ * are still valid. Thread-safe.
+ */
+public final class HandleOperations {
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final EntryOperations entries;
+  private final FileLocks locks;
+  private final KernelCacheTracker kernelCache;
+  private final VfsOptions options;
+
+  HandleOperations(
+      NamespaceClient namespace,
+      OpenFiles files,
+      EntryOperations entries,
+      FileLocks locks,
+      KernelCacheTracker kernelCache,
+      VfsOptions options) {
+    this.namespace = namespace;
+    this.files = files;
+    this.entries = entries;
+    this.locks = locks;
+    this.kernelCache = kernelCache;
+    this.options = options;
+  }
+
+  /**
+   * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
+   * (close-to-open).
+   *
+   * @throws ErrorCodeException ESTALE if the kernel would append at a stale length; it then looks
+   *     the path up again and retries
+   */
+  public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
+    if (access != OpenMode.READ) {
+      options.requireWritable();
+    }
+    OpenedInode opened =
+        access == OpenMode.READ ? namespace.openCached(inode) : namespace.open(inode);
+    if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
+      namespace.close(inode);
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+    long handle =
+        files.add(opened, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
+    KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(opened.attributes());
+    return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+  }
+
+  /** Call it before the reply to an open, with an action that invalidates the file's attributes. */
+  public void refreshLength(long handle, Runnable invalidate) throws ErrorCodeException {
+    OpenFiles.FileHandle open = files.get(handle);
+    kernelCache.refreshLength(open.data.inode(), open.version, invalidate);
+  }
+
+  /** Opens a file that a job in this process reads: no successor inherits the handle. */
+  public long openInternal(InodeId inode) throws ErrorCodeException {
+    return files.add(namespace.open(inode), HandleOwner.INTERNAL);
+  }
+
+  /** Opens a file that the kernel reads without an open request. */
+  long openImplicitly(InodeId inode) throws ErrorCodeException {
+    OpenedInode opened;
+    try {
+      opened = namespace.openCached(inode);
+    } catch (ErrorCodeException e) {
+      // The reader considers the file open, so ENOENT would make no sense.
+      throw e.errorCode() == ErrorCode.ENOENT ? new ErrorCodeException(ErrorCode.ESTALE) : e;
+    }
+    kernelCache.recordAttributes(opened.attributes());
+    return files.add(opened, HandleOwner.INTERNAL);
+  }
+
+  /** Like {@link #createOpen}, for a job in this process: no successor inherits the handle. */
+  public OpenResult createOpenInternal(
+      CallerIdentity caller, InodeId parent, ByteString name, int mode) throws ErrorCodeException {
+    return createOpen(caller, parent, name, mode, HandleOwner.INTERNAL);
+  }
+
+  /** Creates and opens a file in one request. */
+  public OpenResult createOpen(CallerIdentity caller, InodeId parent, ByteString name, int mode)
+      throws ErrorCodeException {
+    return createOpen(caller, parent, name, mode, HandleOwner.WRITER);
+  }
+
+  private OpenResult createOpen(
+      CallerIdentity caller, InodeId parent, ByteString name, int mode, HandleOwner owner)
+      throws ErrorCodeException {
+    Attributes attributes =
+        namespace
+            .mutator()
+            .createOpen(entries.prepareCreate(caller, parent, name, FileType.REGULAR, mode));
+    FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
+    long handle = files.add(new OpenedInode(attributes, empty, LeaseClock.nanos()), owner);
+    kernelCache.recordAttributes(attributes);
+    kernelCache.recordOpen(attributes);
+    return new OpenResult(handle, true, false);
+  }
+
+  /** Whether a file handle exists. */
+  public boolean isOpen(long handle) {
+    return files.contains(handle);
+  }
+
+  /** Returns the inode of each file handle. */
+  public List<InodeId> openInodes() {
+    return files.inodes();
+  }
+
+  public InodeId inodeOf(long handle) throws ErrorCodeException {
+    return files.get(handle).data.inode();
+  }
+
+  public void release(long handle) throws IOException {
+    try {
+      locks.released(files.use(handle).data.inode(), handle);
+    } finally {
+      files.release(handle);
+    }
+  }
+}

@@ -1,0 +1,10 @@
+package io.curvefs.client.vfs;
+
+
+/** The access mode of an open. */
+public enum OpenMode {
+  READ,
+  WRITE,
+  /** The kernel writes at the end of the file according to its cached length. */
+  APPEND
+}

@@ -1,0 +1,109 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+
+/** Writes, appends and flushes file data, subject to quotas and locks. Thread-safe. */
+public final class WriteOperations {
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final FileLocks locks;
+
+  WriteOperations(
+      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileLocks locks) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.locks = locks;
+  }
+
+  /**
+   * Writes data and returns the number of bytes written. On a full volume this is a short write, as
+   * write(2) specifies; otherwise the file would contain data from a failed write.
+   */
+  public int write(long handle, long offset, ByteBuffer src) throws IOException {
+    int wanted = src.remaining();
+    try {
+      writeFully(handle, offset, src);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == wanted) {
+        throw e;
+      }
+    }
+    return wanted - src.remaining();
+  }
+
+  /**
+   * Writes all data, or fails if only part of it fits. Required for pages of a mapped file: the
+   * kernel treats any byte count as success, so msync(2) would hide the loss.
+   */
+  public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
+    OpenFiles.FileHandle open = files.use(handle);
+    open.throwIfDataDropped();
+    if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.EFBIG);
+    }
+    namespace.locks().requireLocksHeld(open.data.inode());
+    quotas.chargeGrowth(open.data, offset + src.remaining());
+    open.write(offset, src);
+  }
+
+  /**
+   * Returns the offset for an append. Another mount may have extended or truncated the file without
+   * the kernel's knowledge. A resent append gets the same offset again.
+   *
+   * @param offset the end of the file according to the kernel
+   */
+  public long appendOffset(long handle, long offset) throws ErrorCodeException {
+    FileIo file = files.get(handle).data;
+    RequestScope request = namespace.state().currentRequest();
+    List<StateRecord> chosen = request.inherited(RecordKind.APPEND_OFFSET);
+    if (!chosen.isEmpty()) {
+      return chosen.get(0).get(0);
+    }
+    long end = endOf(file, offset);
+    request.note(RecordKind.APPEND_OFFSET, end);
+    return end;
+  }
+
+  private long endOf(FileIo file, long offset) throws ErrorCodeException {
+    InodeId inode = file.inode();
+    long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
+    return end >= offset
+        ? end // a stale, shorter length would overwrite existing data
+        : file.withUncommitted(() -> namespace.freshAttributes(inode)).length();
+  }
+
+  /** Reports the file's length after an append, according to the kernel and in fact. */
+  public void onAppended(long handle, long kernelLength, long length) throws ErrorCodeException {
+    files.get(handle).onAppended(kernelLength, length);
+  }
+
+  /**
+   * Implements fsync(2). Data written under a lock is also committed, so that it cannot land after
+   * later writes of other hosts.
+   */
+  public void flush(long handle) throws IOException {
+    OpenFiles.FileHandle open = files.use(handle);
+    open.flush();
+    if (locks.areHeldOn(open.data.inode())) {
+      open.data.drain();
+    }
+  }
+
+  /** Performs the flush that close(2) waits for. */
+  public void flushOnClose(long handle) throws IOException {
+    files.use(handle).flushOnClose();
+  }
+}
