@@ -26,7 +26,7 @@ import java.util.Optional;
 
 /**
  * The data of one file on volumes. Handles reads, length changes, and writes, for which it sets
- * aside blocks and pages. Uncommitted data is held by the {@link VolumeWriter}. Thread-safe.
+ * aside blocks and pages. Uncommitted data is held in {@link UncommittedVolumeWrites}. Thread-safe.
  */
 final class VolumeFile implements FileIo {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -41,7 +41,8 @@ final class VolumeFile implements FileIo {
   private final InodeId inode;
   private final BlockMapCache committed;
   private final VolumeReader reader;
-  final VolumeWriter writer;
+  private final VolumeWriter writer;
+  final UncommittedVolumeWrites writes;
 
   VolumeFile(VolumeIoContext store, InodeId inode) {
     this.store = store;
@@ -49,6 +50,7 @@ final class VolumeFile implements FileIo {
     this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
     this.writer = new VolumeWriter(store, inode, committed, reader);
+    this.writes = writer.writes();
   }
 
   @Override
@@ -63,7 +65,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void setDurabilityListener(DurabilityListener listener) {
-    writer.setDurabilityListener(listener);
+    writes.setDurabilityListener(listener);
   }
 
   @Override
@@ -84,7 +86,7 @@ final class VolumeFile implements FileIo {
     ReadAheadPlanner.ReadAheadAdvice advice =
         stream.onRead(offset, length, attributes.length(), limits);
     List<DirtyPages.CopiedRange> overlay = new ArrayList<>();
-    long stamp = writer.overlay(offset, length, overlay);
+    long stamp = writes.overlay(offset, length, overlay);
     int done = 0;
     if (stamp >= 0) {
       ReadSource clean = new ReadSource(reader, stamp);
@@ -137,12 +139,12 @@ final class VolumeFile implements FileIo {
     boolean taken = false;
     try {
       int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
-      writer.put(at, src, length, spare, blocks, failuresSeen);
+      writes.put(at, src, length, spare, blocks, failuresSeen);
       taken = true;
       return length;
     } finally {
       if (!taken && blocks > 0) {
-        writer.pool().unearmark(blocks);
+        writes.pool().unearmark(blocks);
       }
     }
   }
@@ -152,11 +154,11 @@ final class VolumeFile implements FileIo {
    * the last block.
    */
   private int earmark(int blocks, int totalNeeded, long behind) throws IOException {
-    ReservedBlockPool pool = writer.pool();
+    ReservedBlockPool pool = writes.pool();
     try {
       return pool.earmark(inode, blocks, totalNeeded, behind);
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOSPC || !writer.hasEarmarkedBlocks()) {
+      if (e.errorCode() != ErrorCode.ENOSPC || !writes.hasEarmarkedBlocks()) {
         throw e;
       }
       writer.writeOut(true); // more blocks may have been earmarked than were needed
@@ -169,7 +171,7 @@ final class VolumeFile implements FileIo {
     if (block == 0) {
       return 0;
     }
-    BlockRun pending = writer.pendingAt(block - 1);
+    BlockRun pending = writes.pendingAt(block - 1);
     BlockRun before = pending.isHole() ? committed.at(block - 1) : pending;
     return before.isHole() ? 0 : before.address();
   }
@@ -186,7 +188,7 @@ final class VolumeFile implements FileIo {
   /** Counts the blocks of a range that may be unallocated and are not yet earmarked. */
   private int blocksToEarmark(long offset, int length) throws IOException {
     committed.invalidateIfOutdated();
-    return writer.countUnwrittenHoleBlocks(
+    return writes.countUnwrittenHoleBlocks(
         committed.locate(offset / BLOCK, (offset + length - 1) / BLOCK + 1).runs());
   }
 
@@ -202,14 +204,14 @@ final class VolumeFile implements FileIo {
 
   @Override
   public boolean attachToCommit(SetAttributes.Builder set) {
-    return writer.deferAttributes(set);
+    return writes.deferAttributes(set);
   }
 
   @Override
   public Attributes setAttributes(SetAttributes.Builder set, AttributeSource action)
       throws IOException {
     boolean isOfTimes = set.hasMtime() || set.hasAtime();
-    if (!set.hasLength() && !(isDirty() && (isOfTimes || writer.hasAttributes()))) {
+    if (!set.hasLength() && !(isDirty() && (isOfTimes || writes.hasAttributes()))) {
       return action.get();
     }
     writer.lockInSession();
@@ -311,22 +313,22 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void changed() {
-    writer.changed();
+    writes.changed();
   }
 
   @Override
   public boolean isDirty() {
-    return writer.isDirty();
+    return writes.isDirty();
   }
 
   @Override
   public Attributes withUncommitted(AttributeSource source) throws ErrorCodeException {
-    return writer.withUncommitted(source);
+    return writes.withUncommitted(source);
   }
 
   @Override
   public long failures() {
-    return writer.failures();
+    return writes.failures();
   }
 
   /** Releases the file's resources after its last handle is closed. */

@@ -178,7 +178,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   private void releaseSpace() {
     releaseQueued.set(false);
     discarder.requestImmediatePoll();
-    files.all().forEach(file -> file.writer.flushOlderThan(Duration.ZERO));
+    files.all().forEach(file -> file.writes.flushOlderThan(Duration.ZERO));
     pools.values().forEach(pool -> pool.releaseSpare(true));
   }
 
@@ -208,7 +208,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   private void runMaintenance(Duration commitAge) {
     try {
-      files.all().forEach(file -> file.writer.flushOlderThan(commitAge));
+      files.all().forEach(file -> file.writes.flushOlderThan(commitAge));
       readAhead.dropUnusedFor(READ_AHEAD_KEPT.toNanos());
       pools
           .values()

@@ -106,7 +106,7 @@ class SharedFileTest {
     on.write(0, filled(100, 1));
     on.file.flush();
     on.write(100, filled(8 << 20, 2)); // is sent without a flush
-    on.await(() -> !on.file.writer.uncommitted().isEmpty());
+    on.await(() -> !on.file.writes.uncommitted().isEmpty());
     byte[] expected = filled(4096, 2);
     Arrays.fill(expected, 0, 100, (byte) 1);
     assertThat(on.read(on.file, 0, 4096)).isEqualTo(expected);
@@ -124,7 +124,7 @@ class SharedFileTest {
     on.file.flush();
     byte[] appended = filled(8 << 20, 2);
     on.write(100, appended); // is sent without a flush
-    on.await(() -> !on.file.writer.uncommitted().isEmpty());
+    on.await(() -> !on.file.writes.uncommitted().isEmpty());
     byte[] expected = Arrays.copyOf(filled(100, 1), 100 + appended.length);
     System.arraycopy(appended, 0, expected, 100, appended.length);
     return expected;
@@ -186,7 +186,7 @@ class SharedFileTest {
     VolumeFile other = on.open();
     on.write(0, filled(50, 2));
     on.write(1 << 20, filled(8 << 20, 2)); // is sent without a flush
-    on.await(() -> !on.file.writer.uncommitted().isEmpty());
+    on.await(() -> !on.file.writes.uncommitted().isEmpty());
     other.write(100, ByteBuffer.wrap(filled(3_900, 3)));
     other.flush();
     on.meta.truncate(INODE, 100);

@@ -135,7 +135,7 @@ class VolumeFailuresTest {
   void what_was_lost_at_close_does_not_overtake_what_is_written_next() throws IOException {
     on.write(0, filled(100_000, 1));
     CountDownLatch end = outage();
-    on.file.writer.flushOlderThan(Duration.ZERO);
+    on.file.writes.flushOlderThan(Duration.ZERO);
     closeAndWriteAnew(end);
   }
 
@@ -143,7 +143,7 @@ class VolumeFailuresTest {
   void what_was_lost_at_close_is_not_committed_when_it_was_on_its_blocks() throws IOException {
     on.write(0, filled(100_000, 1));
     on.faults.hold(Operation.WRITE);
-    on.file.writer.flushOlderThan(Duration.ZERO);
+    on.file.writes.flushOlderThan(Duration.ZERO);
     on.await(() -> on.faults.held(Operation.WRITE) == 1);
     CountDownLatch end = outage();
     on.faults.release(Operation.WRITE);
@@ -174,8 +174,8 @@ class VolumeFailuresTest {
   void bytes_on_reserved_blocks_of_a_lost_session_are_written_again_elsewhere() throws Exception {
     byte[] expected = filled(8 << 20, 1);
     on.write(0, expected); // is sent without a flush
-    on.await(() -> !on.file.writer.uncommitted().isEmpty());
-    BlockRange lost = on.file.writer.uncommitted().get(0).range();
+    on.await(() -> !on.file.writes.uncommitted().isEmpty());
+    BlockRange lost = on.file.writes.uncommitted().get(0).range();
     on.meta.loseSession();
     on.advance(Duration.ofMinutes(5));
     on.devices.write(lost.part(0, 2), ByteBuffer.allocateDirect(8192)); // by their next owner
@@ -389,7 +389,7 @@ class VolumeFailuresTest {
     on.flushFails();
     on.faults.heal();
     on.advance(Duration.ofSeconds(10));
-    on.file.writer.flushOlderThan(Duration.ofHours(1));
+    on.file.writes.flushOlderThan(Duration.ofHours(1));
     on.await(() -> !on.file.isDirty());
     assertThat(on.file.failures()).isZero();
     assertThat(on.read(on.open(), 0, 200_000)).isEqualTo(filled(150_000, 1));

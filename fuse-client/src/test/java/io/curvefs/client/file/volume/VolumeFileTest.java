@@ -214,7 +214,7 @@ class VolumeFileTest {
           Arrays.fill(expected, at, at + count, (byte) step);
           length = Math.max(length, at + count);
         }
-        case 3 -> on.file.writer.send();
+        case 3 -> on.file.writes.send();
         case 4 -> on.file.flush();
         default -> {
           int end = Math.min(length, at + count);
@@ -244,7 +244,7 @@ class VolumeFileTest {
     on.write(0, filled(8 << 20, 1));
     on.await(() -> on.faults.held(Operation.WRITE) > 0);
     on.advance(Duration.ofSeconds(6));
-    on.file.writer.flushOlderThan(Duration.ofSeconds(5));
+    on.file.writes.flushOlderThan(Duration.ofSeconds(5));
     on.faults.release(Operation.WRITE);
     on.await(() -> on.meta.attributes(INODE).length() > 0);
   }

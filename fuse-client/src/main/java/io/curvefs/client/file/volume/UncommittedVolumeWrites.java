@@ -1,0 +1,491 @@
+package io.curvefs.client.file.volume;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.DurabilityListener;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.space.VolumeLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Deque;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The uncommitted data of one file on volumes, in three stages: buffered, being written out, and
+ * written to its blocks. The data stays in memory until the commit, because reservations end with
+ * their session. Thread-safe.
+ *
+ * <p>The {@link VolumeWriter} moves data between the stages under its <i>ordering lock</i>, which
+ * is taken before this monitor. The monitor is never held during a request or a transfer.
+ */
+final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
+  private static final Logger log = LoggerFactory.getLogger(UncommittedVolumeWrites.class);
+  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+
+  private final VolumeIoContext store;
+  private final InodeId inode;
+  private final BlockMapCache committed;
+  private final VolumeBlockCommitter commit;
+
+  @GuardedBy("this")
+  private DirtyPages buffered = new DirtyPages();
+
+  /** Pages of the write-out in flight. Their dirty ranges and data do not change. */
+  @GuardedBy("this")
+  private @Nullable DirtyPages sending;
+
+  /** Number of blocks earmarked for the buffered pages. */
+  @GuardedBy("this")
+  private int earmarked;
+
+  /** Written but uncommitted blocks. Modified under both locks, read under either. */
+  private final BlockRunMap pending;
+
+  /** Data that is written to its blocks but not committed. Guarded like {@link #pending}. */
+  private DirtyPages sent = new DirtyPages();
+
+  /**
+   * The base version of the commit of {@link #sent}, if its outcome is unknown. Guarded like {@link
+   * #pending}.
+   */
+  private BlockMapCache.@Nullable FileVersion inDoubtBase;
+
+  @GuardedBy("this")
+  private final WriteOutScheduler scheduler;
+
+  /** End offset of all data written since the last commit; 0 if there is none. */
+  @GuardedBy("this")
+  private long writtenEnd;
+
+  /** End offset of the part of that data already written to blocks; 0 if there is none. */
+  @GuardedBy("this")
+  private long sentEnd;
+
+  /**
+   * The pool for new blocks, fixed from the first write to the last close; null until it is known.
+   */
+  private volatile @Nullable ReservedBlockPool pool;
+
+  /** Incremented whenever the committed data may change; invalidates read-ahead. */
+  @GuardedBy("this")
+  private long stamp;
+
+  @GuardedBy("this")
+  private Timestamp mtime = Timestamp.getDefaultInstance();
+
+  /** Time of the last write or accompanying attribute change. */
+  @GuardedBy("this")
+  private Timestamp changed = Timestamp.getDefaultInstance();
+
+  /** Deferred attribute changes; non-empty only while there is uncommitted data. */
+  @GuardedBy("this")
+  private final AttributesToCommit attributes = new AttributesToCommit();
+
+  /** Whether a commit of the written blocks is in progress. */
+  @GuardedBy("this")
+  private boolean committing;
+
+  @GuardedBy("this")
+  private long failures;
+
+  @GuardedBy("this")
+  private DurabilityListener durability = DurabilityListener.NONE;
+
+  /**
+   * @param pending an empty map, which {@code commit} also reads
+   * @param backgroundWriteOut the task of the {@link WriteOutScheduler}
+   */
+  UncommittedVolumeWrites(
+      VolumeIoContext store,
+      InodeId inode,
+      BlockMapCache committed,
+      BlockRunMap pending,
+      VolumeBlockCommitter commit,
+      Runnable backgroundWriteOut) {
+    this.store = store;
+    this.inode = inode;
+    this.committed = committed;
+    this.pending = pending;
+    this.commit = commit;
+    this.scheduler =
+        new WriteOutScheduler(store.background(), store.nanoTime(), backgroundWriteOut);
+  }
+
+  /**
+   * Copies the uncommitted data that overlays a range.
+   *
+   * @return the stamp of the committed data if the file is clean, otherwise a negative value
+   */
+  synchronized long overlay(long offset, int length, List<DirtyPages.CopiedRange> overlay) {
+    if (writtenEnd == 0) {
+      return stamp;
+    }
+    commit.copyTailWrites(offset, length, overlay);
+    sent.copy(offset, length, overlay);
+
+    if (sending != null) {
+      sending.copy(offset, length, overlay);
+    }
+    buffered.copy(offset, length, overlay);
+    return -1;
+  }
+
+  /** Returns the location of a written but uncommitted block, or a hole if there is none. */
+  synchronized BlockRun pendingAt(long block) {
+    return pending.at(block);
+  }
+
+  /** Counts the blocks in the holes among these runs that have not been written. */
+  synchronized int countUnwrittenHoleBlocks(List<BlockRun> runs) {
+    int blocks = 0;
+    for (BlockRun run : runs) {
+      for (long block = run.fileBlock(); run.isHole() && block < run.end(); block++) {
+        boolean known =
+            buffered.touches(block)
+                || (sending != null && sending.touches(block))
+                || pending.covers(block);
+        blocks += known ? 0 : 1;
+      }
+    }
+    return blocks;
+  }
+
+  ReservedBlockPool pool() throws ErrorCodeException {
+    ReservedBlockPool known = pool;
+    if (known != null) {
+      return known;
+    }
+    ReservedBlockPool found = store.pools().of(inode);
+    synchronized (this) {
+      pool = Objects.requireNonNullElse(pool, found);
+      return pool;
+    }
+  }
+
+  /** Releases the earmarked blocks. There can be some only if the pool is known. */
+  @GuardedBy("this")
+  private void unearmark() {
+    ReservedBlockPool known = pool;
+    if (known != null) {
+      known.unearmark(earmarked);
+    }
+    earmarked = 0;
+  }
+
+  /**
+   * Whether the file's partly filled last block is dirty, in which case the write-out zeroes it
+   * past the end of the file.
+   */
+  synchronized boolean appendsToLastBlock(long length) {
+    return length % BLOCK != 0 && buffered.touches(length / BLOCK);
+  }
+
+  synchronized void setDurabilityListener(DurabilityListener listener) {
+    durability = listener;
+  }
+
+  synchronized boolean hasEarmarkedBlocks() {
+    return earmarked > 0;
+  }
+
+  /** Buffers data and takes over the blocks earmarked for it. */
+  synchronized void put(
+      long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
+      throws ErrorCodeException {
+    if (failures > failuresSeen) {
+      throw FileIo.dataDropped(inode);
+    }
+    if (writtenEnd == 0) {
+      scheduler.onFirstWrite();
+    }
+    durability.onWritten();
+    buffered.put(at, src, length, spare);
+    stamp++;
+    earmarked += blocks;
+    writtenEnd = Math.max(writtenEnd, at + length);
+    changed = store.clock().now();
+    mtime = changed;
+    store.buffer().written(this);
+    scheduler.onBuffered(buffered.count());
+  }
+
+  synchronized void backOff() {
+    if (writtenEnd != 0) {
+      scheduler.onFailed();
+    }
+  }
+
+  synchronized boolean takeCommitDue() {
+    return scheduler.takeCommitDue();
+  }
+
+  /** See {@link WriteOutScheduler#shouldContinue}. */
+  synchronized boolean shouldContinue(boolean succeeded) {
+    return scheduler.shouldContinue(succeeded, buffered.count());
+  }
+
+  @Override
+  public synchronized long send() {
+    store.buffer().sent(this);
+    if (writtenEnd != 0) {
+      scheduler.requestCommit(); // only a commit frees pages
+    }
+    return (long) (buffered.count() + sent.count()) * DirtyPages.PAGE_BYTES;
+  }
+
+  synchronized boolean hasBuffered() {
+    return !buffered.isEmpty();
+  }
+
+  /**
+   * The pages of one write-out.
+   *
+   * @param earmarked the number of blocks earmarked for them
+   * @param end the end offset of all data written so far
+   */
+  record WriteOut(DirtyPages pages, int earmarked, long end) {}
+
+  /**
+   * Takes the buffered pages; see {@link VolumeWriter#writeOut}. The caller holds the ordering lock
+   * until {@link #endWriteOut}.
+   */
+  synchronized WriteOut beginWriteOut(boolean all) {
+    store.buffer().sent(this);
+    WriteOut batch = new WriteOut(buffered, earmarked, writtenEnd);
+    buffered = all ? new DirtyPages() : batch.pages.takeShortTail(PageFlusher.PAGES_PER_WRITE);
+    earmarked = 0;
+    sending = batch.pages;
+    return batch;
+  }
+
+  /**
+   * @param failure see {@link #failed}; ignored if the pages were written
+   */
+  synchronized void endWriteOut(
+      WriteOut batch, PageFlusher out, boolean written, @Nullable IOException failure) {
+    sending = null;
+    store.buffer().release(sent.mergeNewer(batch.pages));
+    store.buffer().written(this);
+    earmarked += out.earmarked(); // for the tail that was held back
+    if (buffered.isEmpty()) {
+      unearmark();
+    }
+    if (written) {
+      out.added().forEach(pending::put);
+      sentEnd = Math.max(sentEnd, batch.end);
+    } else {
+      failed(failure);
+    }
+  }
+
+  /** The caller holds the ordering lock while it uses the pages. */
+  DirtyPages sent() {
+    return sent;
+  }
+
+  /** The caller holds the ordering lock. */
+  BlockMapCache.@Nullable FileVersion inDoubtBase() {
+    return inDoubtBase;
+  }
+
+  /**
+   * Handles a failed write-out or commit. The data stays dirty if a retry may succeed. The caller
+   * holds the ordering lock.
+   *
+   * @param cause the error, or null after an internal error
+   */
+  synchronized void failed(@Nullable IOException cause) {
+    if (cause == null || DirtyDataRetryPolicy.isPermanent(cause)) {
+      log.error(
+          "inode {}: uncommitted data is lost: {}",
+          inode,
+          cause == null ? "internal error" : cause.getMessage());
+      drop();
+      return;
+    }
+    inDoubtBase = commit.inDoubtBase();
+    releaseBlocks();
+    if (inDoubtBase == null) {
+      redirty();
+    }
+  }
+
+  /** Abandons the written but uncommitted blocks. The caller holds the ordering lock. */
+  synchronized void releaseBlocks() {
+    stamp++;
+    pending.clear();
+    commit.abandon();
+    committed.onWritesLost();
+  }
+
+  /**
+   * Marks the written-out pages dirty again so that they are rewritten. The caller holds the
+   * ordering lock.
+   */
+  synchronized void redirty() {
+    store.buffer().release(sent.mergeNewer(buffered));
+    buffered = sent;
+    sent = new DirtyPages();
+    sentEnd = 0;
+    inDoubtBase = null;
+  }
+
+  /**
+   * Frees the written-out pages once they are committed or dropped. The caller holds the ordering
+   * lock.
+   */
+  synchronized void releaseSent() {
+    store.buffer().release(sent.memory());
+    sent = new DirtyPages();
+    inDoubtBase = null;
+  }
+
+  /** Drops all uncommitted data; open handles fail from now on. The caller holds both locks. */
+  @GuardedBy("this")
+  private void drop() {
+    failures++;
+    durability.onDropped();
+    writtenEnd = 0;
+    sentEnd = 0;
+    attributes.clear();
+    scheduler.onDropped();
+    releaseBlocks();
+    releaseSent();
+    unearmark();
+    store.buffer().sent(this);
+    store.buffer().release(buffered.memory());
+    buffered = new DirtyPages();
+    store.listener().localWritesLost(inode);
+  }
+
+  synchronized boolean hasDataToCommit() {
+    return sentEnd != 0;
+  }
+
+  /** The caller holds the ordering lock until {@link #endCommit}. */
+  synchronized CommitInput beginCommit() {
+    committing = true;
+    return new CommitInput(
+        pending.all(),
+        sentEnd,
+        // an explicitly set mtime applies only once all data is committed
+        buffered.isEmpty() ? mtime : changed,
+        changed,
+        attributes.get());
+  }
+
+  synchronized void onCommitted(CommitInput written, VolumeBlockCommitter.CommitResult done) {
+    Attributes after = done.after();
+    committed.committed(after, done.added());
+    attributes.committed(written.attributes());
+    stamp++;
+    pending.clear();
+    releaseSent();
+    if (buffered.isEmpty()) {
+      store.buffer().sent(this);
+    } else {
+      store.buffer().written(this);
+    }
+    // makes writers still waiting for memory request the next commit
+    store.buffer().sendCompleted(0);
+    sentEnd = 0;
+    scheduler.onCommitted();
+    if (buffered.isEmpty()) {
+      writtenEnd = 0;
+      durability.onDurable();
+    }
+    store.listener().changedLocally(inode, after.dataVersion());
+    if (done.wasRestored()) {
+      store.listener().localWritesLost(inode); // the kernel's pages may predate the rewrite
+    }
+  }
+
+  /**
+   * @param failure see {@link #failed}; ignored if the commit succeeded
+   */
+  synchronized void endCommit(boolean succeeded, @Nullable IOException failure) {
+    committing = false;
+    if (!succeeded) {
+      failed(failure);
+    }
+  }
+
+  /** The caller holds the ordering lock. */
+  synchronized void dropIfDirty() {
+    if (writtenEnd != 0) {
+      drop();
+    }
+  }
+
+  synchronized boolean deferAttributes(SetAttributes.Builder set) {
+    if (committing || (buffered.isEmpty() && writtenEnd == 0)) {
+      return false;
+    }
+    changed = store.clock().now();
+    mtime = set.hasMtime() ? set.getMtime() : mtime;
+    attributes.add(set.build());
+    return true;
+  }
+
+  synchronized boolean hasAttributes() {
+    return !attributes.isEmpty();
+  }
+
+  void changed() {
+    synchronized (this) {
+      stamp++;
+    }
+    committed.invalidate();
+  }
+
+  synchronized boolean isDirty() {
+    return writtenEnd != 0;
+  }
+
+  Attributes withUncommitted(FileIo.AttributeSource source) throws ErrorCodeException {
+    long end;
+    Timestamp modified;
+    Timestamp lastChange;
+    SetAttributes set;
+    synchronized (this) {
+      end = writtenEnd;
+      modified = mtime;
+      lastChange = changed;
+      set = attributes.get();
+    }
+    Attributes last = source.get();
+    return end == 0
+        ? last
+        : last.withUncommitted(Math.max(last.length(), end), modified, lastChange, set);
+  }
+
+  synchronized long failures() {
+    return failures;
+  }
+
+  /** Starts a background commit if the dirty data has reached the given age or a retry is due. */
+  synchronized void flushOlderThan(Duration age) {
+    if (writtenEnd != 0) {
+      scheduler.commitIfOlderThan(age);
+    }
+  }
+
+  /** Returns all written but uncommitted blocks. */
+  synchronized List<BlockRun> uncommitted() {
+    return pending.all();
+  }
+}
