@@ -2,6 +2,7 @@ package io.curvefs.cache;
 
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.cache.readahead.ReadPattern;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
@@ -15,39 +16,22 @@ import org.jspecify.annotations.Nullable;
  * exhausted.
  */
 public interface BlockCache extends AutoCloseable {
+  /** Returns how to read a block. May stat its cache file, with the same timeout as disk reads. */
+  ReadMode modeFor(SliceBlockId id, ReadPattern pattern);
+
   /**
-   * Reads a whole block from the fastest tier that has it, or else from the source, and populates
-   * the faster tiers. Concurrent reads of a block share one load. If that load fails, all of them
-   * get its exception and the next read retries. If it fails because the loading thread was
-   * interrupted, only that thread fails, and another one loads for the rest.
+   * Fills {@code dst} from its position to its limit with the block's data at {@code offset}, from
+   * the fastest tier that has it, or else from the source.
    *
-   * @param bytesWanted how many bytes the caller will use, for the statistics
-   * @return the content with one reference, which the caller must release
-   * @throws IOException if the source fails or no memory becomes free in time
-   */
-  PagedBytes read(SliceBlockId id, int bytesWanted) throws IOException;
-
-  /** Same as {@link #read(SliceBlockId, int)} when the caller uses the whole block. */
-  default PagedBytes read(SliceBlockId id) throws IOException {
-    return read(id, id.length());
-  }
-
-  /**
-   * Random-access read: fills {@code dst} from its position to its limit with the block's data at
-   * {@code offset}. Uses the fastest tier that has the data; otherwise fetches exactly this range
-   * from the source without caching it. A block that is missed repeatedly is loaded whole.
+   * <p>Loading a whole block populates the faster tiers, and concurrent reads share one load. If
+   * that load fails, all of them get its exception and the next read retries. If it fails because
+   * the loading thread was interrupted, only that thread fails, and another one loads for the rest.
    *
    * @param offset 0 or more; {@code offset + dst.remaining()} is at most {@code id.length()}
-   * @throws IOException as for {@link #read}; the position of {@code dst} is then unchanged, and
-   *     its contents past the position are undefined
+   * @throws IOException if the source fails or no memory becomes free in time; the position of
+   *     {@code dst} is then unchanged, and its contents past the position are undefined
    */
-  void readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
-
-  /**
-   * Returns whether the disk cache has the block, so that a range can be read without loading all
-   * of it. Stats the file, with the same timeout as disk reads.
-   */
-  boolean isOnDisk(SliceBlockId id);
+  void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /** Returns whether the block can be read without waiting for a slower tier. */
   boolean isInMemory(SliceBlockId id);
@@ -56,11 +40,10 @@ public interface BlockCache extends AutoCloseable {
   @Nullable PagedBytesRange borrow(SliceBlockId id, int offset, int length);
 
   /**
-   * Like {@link #readRange}, for a sequential reader. The block is loaded once and retained until
-   * it has been read. If the read-ahead buffer is full, only the range is fetched, so that no
-   * stream fetches a block twice.
+   * Whether a block ahead of a reader is worth a {@link #prefetch}. May block like {@link
+   * #modeFor}.
    */
-  void readSequential(SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
+  boolean isWorthStreaming(SliceBlockId id, ReadPattern pattern);
 
   /**
    * Loads a block in the background and retains it until it has been read or {@linkplain #release

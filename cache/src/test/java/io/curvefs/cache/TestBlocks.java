@@ -54,4 +54,14 @@ public final class TestBlocks {
       content.release();
     }
   }
+
+  public static byte[] readWhole(BlockCache cache, SliceBlockId id) throws IOException {
+    ByteBuffer dst = ByteBuffer.allocate(id.length());
+    cache.read(ReadMode.WHOLE, id, 0, dst);
+    return dst.array();
+  }
+
+  public static void assertContent(byte[] content, SliceBlockId id) {
+    assertThat(content).isEqualTo(bytesOf(id));
+  }
 }

@@ -71,12 +71,9 @@ public final class ReadAheadPlanner {
    * The read-ahead decision for one read.
    *
    * @param ahead ranges to fetch in the background
-   * @param sequential whether whole blocks are worth fetching from a remote tier
-   * @param isLongRun whether the run is long enough that whole blocks are worth reading from a
-   *     local disk
    */
-  public record ReadAheadAdvice(List<FileRange> ahead, boolean sequential, boolean isLongRun) {
-    static final ReadAheadAdvice NONE = new ReadAheadAdvice(List.of(), false, false);
+  public record ReadAheadAdvice(List<FileRange> ahead, ReadPattern pattern) {
+    static final ReadAheadAdvice NONE = new ReadAheadAdvice(List.of(), ReadPattern.RANDOM);
   }
 
   /**
@@ -124,7 +121,7 @@ public final class ReadAheadPlanner {
         isShuffledScan(run, readBytes, fileLength, limits)
             ? unread(fileLength)
             : ahead(run, fileLength, limits);
-    return new ReadAheadAdvice(ahead, true, run.isLong());
+    return new ReadAheadAdvice(ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN);
   }
 
   /**

@@ -19,7 +19,7 @@ final class LocalCacheMissLoader {
   private final CacheMissBlockLoader source;
   private final TieredCacheOptions options;
   private final BackgroundFetchScheduler scheduler;
-  private final PartialReadTracker partialReads;
+  private final ReadPolicy policy;
   private final LongAdder sourceLoads = new LongAdder();
   private final LongAdder sourceBytes = new LongAdder();
 
@@ -29,13 +29,13 @@ final class LocalCacheMissLoader {
       CacheMissBlockLoader source,
       TieredCacheOptions options,
       BackgroundFetchScheduler scheduler,
-      PartialReadTracker partialReads) {
+      ReadPolicy policy) {
     this.pool = pool;
     this.memcached = memcached;
     this.source = source;
     this.options = options;
     this.scheduler = scheduler;
-    this.partialReads = partialReads;
+    this.policy = policy;
   }
 
   private boolean readRangeFromMemcached(SliceBlockId id, int offset, ByteBuffer dst)
@@ -43,7 +43,7 @@ final class LocalCacheMissLoader {
     int length = dst.remaining();
     int transferred = memcached == null ? 0 : memcached.readRange(id, offset, dst);
     if (transferred > length) {
-      partialReads.count(id, transferred - length); // what travels is what counts
+      policy.countMissed(id, transferred - length); // what travels is what counts
     }
     return transferred > 0;
   }

@@ -8,6 +8,7 @@ import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.DownloadLeaseStatistics;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -17,10 +18,10 @@ import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.cache.readahead.ReadPattern;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
@@ -30,9 +31,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A block cache that tries memory, then disk and memcached if configured, then the source. */
 public final class TieredBlockCache implements BlockCache {
-  private static final Duration DISK_RETRY = Duration.ofSeconds(10);
 
-  private final PagePool pool;
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
   private final @Nullable MemcachedTier memcached;
@@ -42,13 +41,8 @@ public final class TieredBlockCache implements BlockCache {
   private final Prefetcher prefetcher;
   private final LocalCacheMissLoader remote;
   private final TieredWarmupCache warmups;
-  private final PartialReadTracker partialReads = new PartialReadTracker();
-
-  /**
-   * After the disk cache has rejected a block, streams do not load blocks through it until this
-   * time.
-   */
-  private volatile long diskRejectsUntil = System.nanoTime();
+  private final LocalTierState state;
+  private final ReadPolicy policy;
 
   private final LongAdder prefetchesIssued = new LongAdder();
 
@@ -67,11 +61,13 @@ public final class TieredBlockCache implements BlockCache {
       @Nullable MemcachedTier memcached,
       CacheMissBlockLoader source,
       TieredCacheOptions options) {
-    this.pool = pool;
+
     this.memory = memory;
     this.disk = disk;
     this.memcached = memcached;
     this.options = options;
+    this.state = new LocalTierState(pool, memory, disk);
+    this.policy = new ReadPolicy(state, System::nanoTime);
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
     this.scheduler = new BackgroundFetchScheduler(options.prefetchThreads());
     this.prefetcher =
@@ -80,11 +76,9 @@ public final class TieredBlockCache implements BlockCache {
             options.prefetchThreads() + options.prefetchQueueMax(),
             this::fetchAhead,
             Prefetcher.STOP_TIMEOUT);
-    this.remote =
-        new LocalCacheMissLoader(pool, memcached, source, options, scheduler, partialReads);
+    this.remote = new LocalCacheMissLoader(pool, memcached, source, options, scheduler, policy);
     this.warmups =
-        new TieredWarmupCache(
-            memory, disk, memcached, remote, options, flights, scheduler, partialReads);
+        new TieredWarmupCache(memory, disk, memcached, remote, options, flights, scheduler, policy);
   }
 
   /** The same tiers, for warmups. */
@@ -93,33 +87,42 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public PagedBytes read(SliceBlockId id, int bytesWanted) throws IOException {
-    PagedBytes content = memory.read(id, bytesWanted);
-    return content != null ? content : loadOrJoin(id, bytesWanted);
+  public ReadMode modeFor(SliceBlockId id, ReadPattern pattern) {
+    return policy.modeFor(id, pattern);
   }
 
   @Override
-  public boolean isOnDisk(SliceBlockId id) {
-    return disk != null && disk.contains(id);
+  public boolean isWorthStreaming(SliceBlockId id, ReadPattern pattern) {
+    return policy.isWorthStreaming(id, pattern);
   }
 
   @Override
-  public void readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
+    if (copy(memory.read(id, length), offset, dst)) {
       return;
     }
-    // Reading a block from disk in large ranges costs no more than reading it whole.
-    boolean large = length >= PartialReadTracker.LARGE_BYTES;
-    if (large && readRangeFromDisk(id, offset, dst)) {
+    // The load for a WHOLE read finds a block in flight itself, and also puts it into memory.
+    if (mode != ReadMode.WHOLE && copy(findInFlight(id, length), offset, dst)) {
       return;
     }
-    boolean fillsDisk = disk != null && (large || !disk.contains(id));
-    if (partialReads.isWorthLoading(id, length, fillsDisk) && hasPlentyOfPages(id)) {
-      copy(loadOrJoin(id, length), offset, dst);
-    } else if (large || !readRangeFromDisk(id, offset, dst)) {
-      remote.loadRange(id, offset, dst);
+    boolean diskFirst = ReadPolicy.triesDiskFirst(mode, length);
+    if (diskFirst && readRangeFromDisk(id, offset, dst)) {
+      return;
+    }
+    switch (policy.onMiss(mode, id, length)) {
+      case BLOCK -> copy(loadOrJoin(id, length), offset, dst);
+      case BLOCK_TO_DISK -> {
+        if (!readRangeFromDisk(id, offset, dst)) {
+          copy(loadThroughDisk(id), offset, dst);
+        }
+      }
+      case RANGE -> {
+        if (diskFirst || !readRangeFromDisk(id, offset, dst)) {
+          remote.loadRange(id, offset, dst);
+        }
+      }
     }
   }
 
@@ -132,25 +135,6 @@ public final class TieredBlockCache implements BlockCache {
   @Override
   public boolean isInMemory(SliceBlockId id) {
     return memory.contains(id);
-  }
-
-  @Override
-  public void readSequential(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
-    int length = dst.remaining();
-    Objects.checkFromIndexSize(offset, length, id.length());
-    if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
-      return;
-    }
-    boolean begunInRanges = partialReads.isStreamedInRanges(id);
-    if (memory.isReserved(id) || (!begunInRanges && hasSparePages(id) && memory.reserveAhead(id))) {
-      copy(loadOrJoin(id, length), offset, dst);
-      return;
-    }
-    partialReads.streamInRanges(id);
-    if (!readRangeFromDisk(id, offset, dst)
-        && (begunInRanges || !copy(loadThroughDisk(id), offset, dst))) {
-      remote.loadRange(id, offset, dst);
-    }
   }
 
   /** Copies and releases the content, if there is any. */
@@ -173,28 +157,15 @@ public final class TieredBlockCache implements BlockCache {
     return content == null && flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : content;
   }
 
-  /** Loads without a reservation leave pages for cache hits, which must not wait for the store. */
-  private boolean hasPlentyOfPages(SliceBlockId id) {
-    return pool.shortage() == 0
-        && pool.available() - pool.capacity() / 16 >= PagePool.pagesFor(id.length());
-  }
-
-  private boolean hasSparePages(SliceBlockId id) {
-    return pool.shortage() == 0 && pool.available() >= PagePool.pagesFor(id.length());
-  }
-
   /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
-  private @Nullable PagedBytes loadThroughDisk(SliceBlockId id) throws IOException {
-    DiskTier to = disk;
-    if (to == null || diskRejectsUntil - System.nanoTime() > 0 || !hasPlentyOfPages(id)) {
-      return null;
-    }
+  private PagedBytes loadThroughDisk(SliceBlockId id) throws IOException {
+    DiskTier to = Objects.requireNonNull(disk);
     return flights.load(
         id,
         () -> {
           PagedBytes content = remote.loadFromRemote(id);
           if (!to.write(id, content)) {
-            diskRejectsUntil = System.nanoTime() + DISK_RETRY.toNanos();
+            policy.onDiskRejected();
           }
           return content;
         });
@@ -220,7 +191,7 @@ public final class TieredBlockCache implements BlockCache {
     PagedBytes content = memory.find(id);
     if (content == null) {
       content = loadFromLowerTiers(id);
-      partialReads.invalidate(id);
+      policy.resetMisses(id);
     }
     memory.put(id, content); // even if already cached, to fill its read-ahead reservation
     return content;
@@ -247,10 +218,10 @@ public final class TieredBlockCache implements BlockCache {
 
   @Override
   public void prefetch(SliceBlockId id) {
-    if (memory.contains(id) || flights.isLoading(id) || partialReads.isStreamedInRanges(id)) {
+    if (memory.contains(id) || flights.isLoading(id) || !policy.mayLoadForStream(id)) {
       return;
     }
-    if (!hasSparePages(id) || !memory.reserveAhead(id)) {
+    if (!state.tryReserve(id)) {
       prefetcher.countDropped();
     } else if (!prefetcher.submit(id)) {
       prefetcher.countDropped();
@@ -337,7 +308,7 @@ public final class TieredBlockCache implements BlockCache {
 
   @Override
   public void dropMemory() {
-    partialReads.clear();
+    policy.clear();
     memory.clear();
   }
 

@@ -29,7 +29,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   private final TieredCacheOptions options;
   private final SingleFlight flights;
   private final BackgroundFetchScheduler scheduler;
-  private final PartialReadTracker partialReads;
+  private final ReadPolicy policy;
 
   /**
    * Blocks that warmups have loaded but not yet stored. The thread that added an entry holds its
@@ -45,7 +45,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
       TieredCacheOptions options,
       SingleFlight flights,
       BackgroundFetchScheduler scheduler,
-      PartialReadTracker partialReads) {
+      ReadPolicy policy) {
     this.memory = memory;
     this.disk = disk;
     this.memcached = memcached;
@@ -53,7 +53,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
     this.options = options;
     this.flights = flights;
     this.scheduler = scheduler;
-    this.partialReads = partialReads;
+    this.policy = policy;
   }
 
   @Override
@@ -87,7 +87,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
 
   @Override
   public void expect(Collection<SliceBlockId> ids) {
-    ids.forEach(partialReads::expect);
+    ids.forEach(policy::expect);
   }
 
   @Override
@@ -116,7 +116,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   }
 
   private int warmDisk(DiskTier to, SliceBlockId id, WarmupHold hold) throws IOException {
-    partialReads.invalidate(id); // no longer expected: ranges will be read from disk
+    policy.resetMisses(id); // no longer expected: ranges will be read from disk
     if (to.hold(id, hold)) { // also serves as a cheap presence check
       return 0;
     }

@@ -1,11 +1,14 @@
 package io.curvefs.cache.disk;
 
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -228,23 +231,28 @@ class HangingDiskTest {
     TieredBlockCache cache =
         new TieredBlockCache(fixture.pool, memory, disk, null, source, TieredCacheOptions.DEFAULTS);
     hangReadsOf(BLOCK);
-    Reader stuck = new Reader(() -> cache.read(BLOCK));
+    Reader stuck =
+        new Reader(
+            () -> {
+              assertContent(readWhole(cache, BLOCK), BLOCK);
+              return null;
+            });
     Threads.until(stuck::isInOpen);
-    List<Future<PagedBytes>> others = Threads.startAll(4, i -> () -> cache.read(BLOCK));
+    List<Future<byte[]>> others = Threads.startAll(4, i -> () -> readWhole(cache, BLOCK));
     moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusMillis(1));
-    for (Future<PagedBytes> other : others) {
-      assertAndRelease(other.get(), BLOCK);
+    for (Future<byte[]> other : others) {
+      assertContent(other.get(), BLOCK);
     }
     assertThat(source.loads(BLOCK)).isEqualTo(1);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
-    assertAndRelease(cache.read(small(1)), small(1));
+    assertContent(readWhole(cache, BLOCK), BLOCK);
+    assertContent(readWhole(cache, small(1)), small(1));
     ByteBuffer piece = ByteBuffer.allocate(100);
-    cache.readRange(small(2), 7, piece);
+    cache.read(ReadMode.RANGE, small(2), 7, piece);
     assertThat(piece.array()).isEqualTo(Arrays.copyOfRange(TestBlocks.bytesOf(small(2)), 7, 107));
     assertThat(source.loads(small(1))).isEqualTo(1);
 
     endHang(BLOCK);
-    assertAndRelease(stuck.outcome.get(), BLOCK);
+    stuck.outcome.get();
     cache.close();
   }
 

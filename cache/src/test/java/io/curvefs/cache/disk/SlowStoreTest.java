@@ -1,10 +1,12 @@
 package io.curvefs.cache.disk;
 
-import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.WarmupHold;
@@ -76,10 +78,10 @@ class SlowStoreTest {
       await(storing);
 
       ByteBuffer piece = ByteBuffer.allocate(1000);
-      cache.readRange(BLOCK, 70_000, piece);
+      cache.read(ReadMode.RANGE, BLOCK, 70_000, piece);
       assertThat(piece.array())
           .isEqualTo(Arrays.copyOfRange(TestBlocks.bytesOf(BLOCK), 70_000, 71_000));
-      assertAndRelease(cache.read(BLOCK), BLOCK);
+      assertContent(readWhole(cache, BLOCK), BLOCK);
       goOn.countDown();
 
       assertThat(warmed.get(60, TimeUnit.SECONDS)).isEqualTo(BLOCK.length());

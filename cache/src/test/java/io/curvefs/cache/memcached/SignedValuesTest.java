@@ -1,6 +1,8 @@
 package io.curvefs.cache.memcached;
 
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -147,7 +149,7 @@ class SignedValuesTest {
             new FakeSource(),
             TieredCacheOptions.DEFAULTS)) {
       for (SliceBlockId id : blocks) {
-        assertAndRelease(cache.read(id), id);
+        assertContent(readWhole(cache, id), id);
         if (id.index() % 50 == 49) {
           TestOptions.untilIdle(reader); // no more wait to be stored than may
         }

@@ -67,8 +67,7 @@ class ReadAheadPlannerTest {
   @Test
   void the_first_read_of_a_file_is_sequential_but_requests_nothing() {
     assertThat(reader.read(0, PIECE)).isZero();
-    assertThat(reader.last.sequential()).isTrue();
-    assertThat(reader.last.isLongRun()).isFalse();
+    assertThat(reader.last.pattern()).isEqualTo(ReadPattern.SHORT_RUN);
     assertThat(reader.read(PIECE, PIECE))
         .isEqualTo(2 * PIECE * ReadAheadPlanner.SHORT_LENGTHS_AHEAD_MAX);
   }
@@ -81,7 +80,7 @@ class ReadAheadPlannerTest {
     assertThat(reader.read(200 * MIB, MIB, 2, MIB)).isZero();
     assertThat(reader.read(300 * MIB, 384 << 10, 500, 4096)).isZero();
     assertThat(reader.read(GIB / 2, 2 * MIB, 200, PIECE)).isZero();
-    assertThat(reader.last.sequential()).isFalse();
+    assertThat(reader.last.pattern()).isEqualTo(ReadPattern.RANDOM);
   }
 
   @Test
@@ -119,7 +118,7 @@ class ReadAheadPlannerTest {
   void zero_turns_read_ahead_off_but_not_the_detection() {
     Reader off = new Reader(GIB, 0, GIB);
     assertThat(off.forward(0, 10 * MIB)).isZero();
-    assertThat(off.last.sequential()).isTrue();
+    assertThat(off.last.pattern()).isNotEqualTo(ReadPattern.RANDOM);
   }
 
   @Test
@@ -143,7 +142,8 @@ class ReadAheadPlannerTest {
         requestedTo = one.last.ahead().get(0).end();
       }
       assertThat(requestedTo < 0 || requestedTo >= end).isTrue();
-      assertThat(one.last.sequential()).isEqualTo(end >= SequentialReadRun.FROM_START_BYTES);
+      assertThat(one.last.pattern() != ReadPattern.RANDOM)
+          .isEqualTo(end >= SequentialReadRun.FROM_START_BYTES);
     }
   }
 
@@ -155,7 +155,7 @@ class ReadAheadPlannerTest {
           new ArrayList<>(List.of(group, group + MIB, group + 2 * MIB, group + 3 * MIB));
       Collections.shuffle(offsets, random);
       offsets.forEach(offset -> one.read(offset, MIB));
-      assertThat(one.last.isLongRun()).isTrue();
+      assertThat(one.last.pattern()).isEqualTo(ReadPattern.LONG_RUN);
     }
     assertThat(one.farthest()).isGreaterThan(32 * MIB);
   }
@@ -192,7 +192,7 @@ class ReadAheadPlannerTest {
     Reader mixed = new Reader(100 * GIB, WINDOW, GIB);
     for (int i = 0; i < 50; i++) {
       mixed.read(i * PIECE, PIECE);
-      assertThat(mixed.last.sequential()).isTrue();
+      assertThat(mixed.last.pattern()).isNotEqualTo(ReadPattern.RANDOM);
       for (int other = 0; other < 100; other++) {
         mixed.read(GIB + random.nextLong(99 * GIB), 4096);
       }

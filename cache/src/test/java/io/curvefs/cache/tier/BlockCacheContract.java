@@ -1,12 +1,15 @@
 package io.curvefs.cache.tier;
 
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -55,15 +58,15 @@ abstract class BlockCacheContract {
 
   private byte[] range(SliceBlockId id, int from, int length) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(length);
-    cache.readRange(id, from, dst);
+    cache.read(ReadMode.RANGE, id, from, dst);
     assertThat(dst.hasRemaining()).isFalse();
     return dst.array();
   }
 
   @Test
   void the_second_read_does_not_ask_the_source() throws IOException {
-    assertAndRelease(cache.read(BLOCK), BLOCK);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(cache.statistics().sourceLoads()).isEqualTo(1);
     assertThat(cache.statistics().sourceBytes()).isEqualTo(BLOCK.length());
@@ -75,19 +78,19 @@ abstract class BlockCacheContract {
   void blocks_from_one_byte_to_4_MiB_are_read_as_they_are() throws IOException {
     for (int length : new int[] {1, 65_535, 65_536, 65_537, SliceBlockId.BYTES_MAX}) {
       SliceBlockId id = new SliceBlockId(1, 1, length);
-      assertAndRelease(cache.read(id), id);
-      assertAndRelease(cache.read(id), id);
+      assertContent(readWhole(cache, id), id);
+      assertContent(readWhole(cache, id), id);
     }
   }
 
   @Test
   void however_many_ask_at_once_the_source_is_asked_once() throws Exception {
     source.close();
-    List<Future<PagedBytes>> readers = Threads.startAll(16, i -> () -> cache.read(BLOCK));
+    List<Future<byte[]>> readers = Threads.startAll(16, i -> () -> readWhole(cache, BLOCK));
     source.entered.await();
     source.open();
-    for (Future<PagedBytes> reader : readers) {
-      assertAndRelease(reader.get(), BLOCK);
+    for (Future<byte[]> reader : readers) {
+      assertContent(reader.get(), BLOCK);
     }
     assertThat(source.loads(BLOCK)).isEqualTo(1);
   }
@@ -101,7 +104,7 @@ abstract class BlockCacheContract {
           thread ->
               () -> {
                 for (int i = 0; i < 90; i++) {
-                  cache.read(new SliceBlockId(slice, i, 10)).release();
+                  readWhole(cache, new SliceBlockId(slice, i, 10));
                 }
                 return null;
               });
@@ -115,12 +118,13 @@ abstract class BlockCacheContract {
   @Test
   void a_failure_of_the_source_reaches_the_reader_and_is_not_remembered() throws IOException {
     source.failNext(1);
-    assertThatThrownBy(() -> cache.read(BLOCK)).hasMessage("the source is down");
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertThatThrownBy(() -> readWhole(cache, BLOCK)).hasMessage("the source is down");
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     source.failNext(1);
     SliceBlockId other = new SliceBlockId(10, 0, 500_000);
     ByteBuffer dst = ByteBuffer.allocate(100).position(7);
-    assertThatThrownBy(() -> cache.readRange(other, 0, dst)).hasMessage("the source is down");
+    assertThatThrownBy(() -> cache.read(ReadMode.RANGE, other, 0, dst))
+        .hasMessage("the source is down");
     assertThat(dst.position()).isEqualTo(7);
     assertThat(range(other, 0, 100)).isEqualTo(slice(other, 0, 100));
   }
@@ -131,13 +135,13 @@ abstract class BlockCacheContract {
     assertThat(source.loads(BLOCK)).isZero();
     assertThat(source.rangeLoads(BLOCK)).isEqualTo(1);
     assertThat(cache.statistics().sourceBytes()).isEqualTo(4096);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).as("the range was not cached").isEqualTo(1);
   }
 
   @Test
   void a_range_of_a_cached_block_does_not_ask_the_source() throws IOException {
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     assertThat(range(BLOCK, 0, 100)).isEqualTo(slice(BLOCK, 0, 100));
     assertThat(range(BLOCK, 499_999, 1)).isEqualTo(slice(BLOCK, 499_999, 1));
     assertThat(range(BLOCK, 500_000, 0)).isEmpty();
@@ -154,15 +158,15 @@ abstract class BlockCacheContract {
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(range(BLOCK, 3, 100)).isEqualTo(slice(BLOCK, 3, 100));
     assertThat(source.rangeLoads(BLOCK)).isEqualTo(10);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
   }
 
   @Test
   void a_range_outside_the_block_is_refused() {
-    assertThatThrownBy(() -> cache.readRange(BLOCK, 499_999, ByteBuffer.allocate(2)))
+    assertThatThrownBy(() -> cache.read(ReadMode.RANGE, BLOCK, 499_999, ByteBuffer.allocate(2)))
         .isInstanceOf(IndexOutOfBoundsException.class);
-    assertThatThrownBy(() -> cache.readRange(BLOCK, -1, ByteBuffer.allocate(1)))
+    assertThatThrownBy(() -> cache.read(ReadMode.RANGE, BLOCK, -1, ByteBuffer.allocate(1)))
         .isInstanceOf(IndexOutOfBoundsException.class);
   }
 
@@ -171,7 +175,7 @@ abstract class BlockCacheContract {
     cache.prefetch(BLOCK);
     Threads.until(() -> cache.statistics().memory().entries() == 1);
     cache.prefetch(BLOCK);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(cache.statistics().prefetchesIssued()).isEqualTo(1);
   }
@@ -182,10 +186,10 @@ abstract class BlockCacheContract {
     cache.prefetch(BLOCK);
     source.entered.await();
     cache.prefetch(BLOCK);
-    Future<PagedBytes> reader = Threads.startAll(1, i -> () -> cache.read(BLOCK)).get(0);
+    Future<byte[]> reader = Threads.startAll(1, i -> () -> readWhole(cache, BLOCK)).get(0);
     Threads.until(() -> cache.statistics().memory().misses() == 1);
     source.open();
-    assertAndRelease(reader.get(), BLOCK);
+    assertContent(reader.get(), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
   }
 
@@ -208,7 +212,7 @@ abstract class BlockCacheContract {
 
   private boolean isReadable(SliceBlockId id) {
     try {
-      assertAndRelease(cache.read(id), id);
+      assertContent(readWhole(cache, id), id);
       return true;
     } catch (IOException e) {
       return false;
@@ -239,11 +243,11 @@ abstract class BlockCacheContract {
       Threads.until(() -> prefetchesAnswered() == done);
     }
     assertThat(cache.statistics().prefetchesDropped()).isEqualTo(1);
-    assertAndRelease(cache.read(ids[0]), ids[0]);
+    assertContent(readWhole(cache, ids[0]), ids[0]);
     cache.prefetch(ids[6]);
     Threads.until(() -> cache.statistics().memory().entries() == 7);
     for (SliceBlockId id : ids) {
-      assertAndRelease(cache.read(id), id);
+      assertContent(readWhole(cache, id), id);
       assertThat(source.loads(id)).isEqualTo(1);
     }
   }
@@ -254,10 +258,10 @@ abstract class BlockCacheContract {
     source.close();
     cache.prefetch(BLOCK);
     source.entered.await();
-    Future<PagedBytes> reader = Threads.startAll(1, i -> () -> cache.read(BLOCK)).get(0);
+    Future<byte[]> reader = Threads.startAll(1, i -> () -> readWhole(cache, BLOCK)).get(0);
     Threads.until(() -> cache.statistics().memory().misses() == 1);
     source.open();
-    assertAndRelease(reader.get(), BLOCK);
+    assertContent(reader.get(), BLOCK);
     for (int i = 0; i < 3; i++) {
       int done = i + 2;
       cache.prefetch(new SliceBlockId(i, 0, 500_000));
@@ -275,7 +279,7 @@ abstract class BlockCacheContract {
     PagedBytes content = TestBlocks.content(pool, BLOCK);
     cache.offer(BLOCK, content);
     content.release();
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isZero();
   }
 
@@ -289,9 +293,9 @@ abstract class BlockCacheContract {
 
   @Test
   void after_dropping_all_reads_are_cold() throws IOException {
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     cache.dropAll();
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(2);
   }
 
@@ -309,8 +313,8 @@ abstract class BlockCacheContract {
                 SliceBlockId id = new SliceBlockId(random.nextInt(10), 0, 1_500_000);
                 switch (random.nextInt(4)) {
                   case 0 -> full.prefetch(id);
-                  case 1 -> full.readRange(id, 10, ByteBuffer.allocate(200_000));
-                  default -> assertAndRelease(full.read(id), id);
+                  case 1 -> full.read(ReadMode.RANGE, id, 10, ByteBuffer.allocate(200_000));
+                  default -> assertContent(readWhole(full, id), id);
                 }
               }
               return null;
@@ -321,7 +325,8 @@ abstract class BlockCacheContract {
 
   @Test
   void a_reader_keeps_its_content_when_the_cache_is_closed() throws IOException {
-    PagedBytes content = cache.read(BLOCK);
+    readWhole(cache, BLOCK);
+    PagedBytes content = cache.borrow(BLOCK, 0, BLOCK.length()).content();
     cache.close();
     assertAndRelease(content, BLOCK);
   }
@@ -347,7 +352,7 @@ abstract class BlockCacheContract {
                     cache.offer(id, content);
                     held.add(content);
                   }
-                  default -> assertAndRelease(cache.read(id), id);
+                  default -> assertContent(readWhole(cache, id), id);
                 }
                 if (held.size() > 3) {
                   held.remove(0).release();

@@ -1,12 +1,14 @@
 package io.curvefs.cache.tier;
 
-import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.DownloadLeaseStatistics;
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -18,7 +20,6 @@ import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memcached.TestOptions;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.runtime.flow.AdaptiveConcurrencyLimit;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -78,8 +79,8 @@ class CrossHostDownloadTest {
     }
 
     /** Returns once the download has begun. */
-    Future<PagedBytes> download() throws Exception {
-      Future<PagedBytes> read = start(() -> cache.read(BLOCK));
+    Future<byte[]> download() throws Exception {
+      Future<byte[]> read = start(() -> readWhole(cache, BLOCK));
       source.entered.await();
       return read;
     }
@@ -92,8 +93,8 @@ class CrossHostDownloadTest {
       return result;
     }
 
-    Future<PagedBytes> waitForBlock() throws Exception {
-      return waitIn(() -> cache.read(BLOCK));
+    Future<byte[]> waitForBlock() throws Exception {
+      return waitIn(() -> readWhole(cache, BLOCK));
     }
   }
 
@@ -131,7 +132,7 @@ class CrossHostDownloadTest {
     hosts.forEach(host -> host.source.open());
     for (Host host : hosts) {
       for (SliceBlockId id : window) {
-        assertAndRelease(host.cache.read(id), id);
+        assertContent(readWhole(host.cache, id), id);
       }
       assertThat(host.downloads()).isEqualTo(share);
     }
@@ -154,23 +155,23 @@ class CrossHostDownloadTest {
     Host slow = new Host();
     Host dead = new Host();
     Host waiter = new Host();
-    Future<PagedBytes> download = slow.download();
-    Future<PagedBytes> read = waiter.waitForBlock();
+    Future<byte[]> download = slow.download();
+    Future<byte[]> read = waiter.waitForBlock();
     List<SliceBlockId> orphans = blocks(20);
     orphans.forEach(id -> assertThat(dead.memcached.leases().claim(id)).isInstanceOf(Lease.class));
     dead.memcached.close();
 
-    assertAndRelease(waiter.cache.read(orphans.get(0)), orphans.get(0));
+    assertContent(readWhole(waiter.cache, orphans.get(0)), orphans.get(0));
     for (SliceBlockId id : orphans) {
-      assertAndRelease(waiter.cache.read(id), id);
+      assertContent(readWhole(waiter.cache, id), id);
     }
     assertThat(waiter.leases().waits())
         .as("the slow block, and one for each tick of the server's clock during the claims")
         .isBetween(2L, 4L);
 
     slow.source.open();
-    assertAndRelease(download.get(), BLOCK);
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(download.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(waiter.source.loads(BLOCK)).isZero();
   }
 
@@ -179,20 +180,20 @@ class CrossHostDownloadTest {
     Host hanging = new Host(new Timeouts(Duration.ZERO, LONG), true);
     Host first = new Host();
     Host second = new Host();
-    Future<PagedBytes> download = hanging.download();
-    for (Future<PagedBytes> read : List.of(first.waitForBlock(), second.waitForBlock())) {
-      assertAndRelease(read.get(), BLOCK);
+    Future<byte[]> download = hanging.download();
+    for (Future<byte[]> read : List.of(first.waitForBlock(), second.waitForBlock())) {
+      assertContent(read.get(), BLOCK);
     }
     assertThat(first.downloads() + second.downloads()).isEqualTo(1);
     hanging.source.open();
-    assertAndRelease(download.get(), BLOCK);
+    assertContent(download.get(), BLOCK);
   }
 
   @Test
   void a_wait_times_out() throws Exception {
     assertThat(new Host().memcached.leases().claim(BLOCK)).isInstanceOf(Lease.class);
     Host waiter = new Host(new Timeouts(LONG, Duration.ofMillis(50)), true);
-    assertAndRelease(waiter.waitForBlock().get(), BLOCK);
+    assertContent(waiter.waitForBlock().get(), BLOCK);
     assertThat(waiter.leases().timeouts()).isEqualTo(1);
     assertThat(waiter.downloads()).isEqualTo(1);
   }
@@ -201,12 +202,12 @@ class CrossHostDownloadTest {
   void a_failed_download_releases_its_lease() throws Exception {
     Host holder = new Host();
     Host waiter = new Host();
-    Future<PagedBytes> download = holder.download();
-    Future<PagedBytes> read = waiter.waitForBlock();
+    Future<byte[]> download = holder.download();
+    Future<byte[]> read = waiter.waitForBlock();
     holder.source.failNext(1);
     holder.source.open();
     assertThatThrownBy(download::get).hasRootCauseMessage("the source is down");
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(waiter.leases().timeouts()).isZero();
     assertThat(waiter.leases().acquired()).isEqualTo(1);
   }
@@ -217,13 +218,13 @@ class CrossHostDownloadTest {
     server = MemcachedProcess.start("-m", "3", "-M"); // less than a block, and evicts nothing
     Host holder = new Host();
     Host waiter = new Host();
-    Future<PagedBytes> download = holder.download();
-    Future<PagedBytes> read = waiter.waitForBlock();
+    Future<byte[]> download = holder.download();
+    Future<byte[]> read = waiter.waitForBlock();
     holder.source.open();
-    assertAndRelease(download.get(), BLOCK);
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(download.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(waiter.leases().timeouts()).isZero();
-    holder.cache.read(blocks(1).get(0)).release();
+    readWhole(holder.cache, blocks(1).get(0));
     assertThat(holder.leases().acquired()).isEqualTo(1);
   }
 
@@ -231,9 +232,9 @@ class CrossHostDownloadTest {
   void a_wait_ends_when_the_server_dies() throws Exception {
     assertThat(new Host().memcached.leases().claim(BLOCK)).isInstanceOf(Lease.class);
     Host waiter = new Host();
-    Future<PagedBytes> read = waiter.waitForBlock();
+    Future<byte[]> read = waiter.waitForBlock();
     server.kill();
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(waiter.leases().timeouts()).isZero();
   }
 
@@ -243,27 +244,27 @@ class CrossHostDownloadTest {
     Host ranged = new Host();
     Host warming = new Host();
     Host passive = new Host(PATIENT, false);
-    Future<PagedBytes> download = holder.download();
+    Future<byte[]> download = holder.download();
     Future<byte[]> range =
         ranged.waitIn(
             () -> {
               ByteBuffer dst = ByteBuffer.allocate(4096);
-              ranged.cache.readRange(BLOCK, 100, dst);
+              ranged.cache.read(ReadMode.RANGE, BLOCK, 100, dst);
               return dst.array();
             });
     Future<Integer> warmup =
         warming.waitIn(
             () -> warming.cache.tiers().warmMissing(BLOCK, PersistentCacheTier.MEMCACHED, HOLD));
-    Future<PagedBytes> read = passive.waitForBlock();
+    Future<byte[]> read = passive.waitForBlock();
     holder.source.open();
 
-    assertAndRelease(download.get(), BLOCK);
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(download.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(range.get()).isEqualTo(Arrays.copyOfRange(TestBlocks.bytesOf(BLOCK), 100, 4196));
     assertThat(warmup.get()).isEqualTo(BLOCK.length());
     assertThat(ranged.downloads() + warming.downloads() + passive.downloads()).isZero();
     assertThat(warming.cache.statistics().memcached().bytesStored()).isZero();
-    passive.cache.read(blocks(1).get(0)).release();
+    readWhole(passive.cache, blocks(1).get(0));
     assertThat(passive.leases().acquired()).isZero();
   }
 
@@ -274,9 +275,9 @@ class CrossHostDownloadTest {
     Future<Integer> warmup =
         start(() -> warming.cache.tiers().warmMissing(BLOCK, PersistentCacheTier.MEMCACHED, HOLD));
     warming.source.entered.await();
-    Future<PagedBytes> read = reader.waitForBlock();
+    Future<byte[]> read = reader.waitForBlock();
     warming.source.open();
-    assertAndRelease(read.get(), BLOCK);
+    assertContent(read.get(), BLOCK);
     assertThat(warmup.get()).isEqualTo(BLOCK.length());
     assertThat(reader.downloads()).isZero();
     assertThat(reader.leases().timeouts()).isZero();
@@ -287,7 +288,7 @@ class CrossHostDownloadTest {
     Host host = new Host();
     host.source.open();
     long before = host.memcached.roundTrips();
-    host.cache.read(new SliceBlockId(3, 0, 200_000)).release();
+    readWhole(host.cache, new SliceBlockId(3, 0, 200_000));
     TestOptions.untilIdle(host.memcached);
     assertThat(host.memcached.roundTrips() - before).as("the miss and the store").isEqualTo(2);
   }

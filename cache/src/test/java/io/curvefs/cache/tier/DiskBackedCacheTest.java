@@ -1,6 +1,7 @@
 package io.curvefs.cache.tier;
 
-import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -9,6 +10,7 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -17,6 +19,7 @@ import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.readahead.ReadPattern;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -67,7 +70,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
 
   /** Reads the block and waits until it is on disk, and only there. */
   private void keepOnDiskOnly(SliceBlockId id) throws Exception {
-    cache.read(id).release();
+    readWhole(cache, id);
     assertThat(disk.awaitWrites(LONG)).isTrue();
     cache.dropMemory();
     assertThat(memory.contains(id)).isFalse();
@@ -76,9 +79,9 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @Test
   void what_memory_gave_up_comes_from_disk_and_goes_back_to_memory() throws Exception {
     keepOnDiskOnly(BLOCK);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(memory.contains(BLOCK)).isTrue();
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(cache.statistics().disk().hits()).isEqualTo(1);
     assertThat(cache.statistics().disk().bytesServed()).isEqualTo(BLOCK.length());
@@ -90,7 +93,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
     keepOnDiskOnly(BLOCK);
     for (int i = 0; i < 6; i++) {
       ByteBuffer dst = ByteBuffer.allocate(50_000);
-      cache.readRange(BLOCK, i * 77_000, dst);
+      cache.read(ReadMode.RANGE, BLOCK, i * 77_000, dst);
       assertThat(dst.array())
           .isEqualTo(
               Arrays.copyOfRange(TestBlocks.bytesOf(BLOCK), i * 77_000, i * 77_000 + 50_000));
@@ -102,13 +105,13 @@ class DiskBackedCacheTest extends BlockCacheContract {
 
   @Test
   void large_pieces_come_from_disk_however_many() throws Exception {
-    assertThat(cache.isOnDisk(BLOCK)).isFalse();
+    assertThat(cache.modeFor(BLOCK, ReadPattern.SHORT_RUN)).isEqualTo(ReadMode.STREAM);
     keepOnDiskOnly(BLOCK);
-    assertThat(cache.isOnDisk(BLOCK)).isTrue();
+    assertThat(cache.modeFor(BLOCK, ReadPattern.SHORT_RUN)).isEqualTo(ReadMode.RANGE);
     for (int i = 0; i < 20; i++) {
       int offset = i % 6 * 70_000;
       ByteBuffer dst = ByteBuffer.allocate(70_000);
-      cache.readRange(BLOCK, offset, dst);
+      cache.read(ReadMode.RANGE, BLOCK, offset, dst);
       assertThat(dst.array())
           .isEqualTo(Arrays.copyOfRange(TestBlocks.bytesOf(BLOCK), offset, offset + 70_000));
     }
@@ -122,11 +125,11 @@ class DiskBackedCacheTest extends BlockCacheContract {
       throws Exception {
     WarmupCacheAccess tiers = ((TieredBlockCache) cache).tiers();
     tiers.expect(List.of(BLOCK));
-    cache.readRange(BLOCK, 0, ByteBuffer.allocate(4096));
+    cache.read(ReadMode.RANGE, BLOCK, 0, ByteBuffer.allocate(4096));
     assertThat(source.rangeLoads(BLOCK)).as("loads of the small piece alone").isEqualTo(1);
-    cache.readRange(BLOCK, 100_000, ByteBuffer.allocate(64 << 10));
+    cache.read(ReadMode.RANGE, BLOCK, 100_000, ByteBuffer.allocate(64 << 10));
     tiers.warm(BLOCK, PersistentCacheTier.DISK, new WarmupHold(1, false));
-    assertThat(cache.isOnDisk(BLOCK)).isTrue();
+    assertThat(disk.contains(BLOCK)).isTrue();
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(source.rangeLoads(BLOCK)).isEqualTo(1);
   }
@@ -170,10 +173,10 @@ class DiskBackedCacheTest extends BlockCacheContract {
 
   @Test
   void a_cache_opened_again_is_warm() throws Exception {
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     cache.close();
     cache = open(pool, source);
-    assertAndRelease(cache.read(BLOCK), BLOCK);
+    assertContent(readWhole(cache, BLOCK), BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(1);
   }
 }

@@ -1,6 +1,7 @@
 package io.curvefs.cache.tier;
 
-import static io.curvefs.cache.TestBlocks.assertAndRelease;
+import static io.curvefs.cache.TestBlocks.assertContent;
+import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -8,6 +9,7 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -107,16 +109,16 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void what_one_host_loaded_another_one_reads_without_the_source() throws Exception {
     for (int i = 0; i < 20; i++) {
-      cache.read(new SliceBlockId(1, i, 200_000)).release();
+      readWhole(cache, new SliceBlockId(1, i, 200_000));
       TestOptions.untilIdle(memcached);
     }
-    cache.read(LARGE).release();
+    readWhole(cache, LARGE);
     FakeSource other = onAnotherHost();
     for (int i = 0; i < 20; i++) {
       SliceBlockId id = new SliceBlockId(1, i, 200_000);
-      assertAndRelease(cache.read(id), id);
+      assertContent(readWhole(cache, id), id);
     }
-    assertAndRelease(cache.read(LARGE), LARGE);
+    assertContent(readWhole(cache, LARGE), LARGE);
     assertThat(cache.statistics().sourceLoads()).isZero();
     assertThat(other.loads(LARGE)).isZero();
     assertThat(cache.statistics().memcached().hits()).isEqualTo(21);
@@ -126,23 +128,23 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Test
   void what_memcached_had_is_kept_in_memory_and_on_disk() throws Exception {
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     onAnotherHost();
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     assertThat(memory.contains(BLOCK)).isTrue();
     assertThat(disk.awaitWrites(LONG)).isTrue();
     assertThat(disk.contains(BLOCK)).isTrue();
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     assertThat(cache.statistics().memcached().hits()).isEqualTo(1);
   }
 
   @Test
   void however_many_ask_at_once_memcached_is_asked_once() throws Exception {
-    cache.read(LARGE).release();
+    readWhole(cache, LARGE);
     onAnotherHost();
     for (int i = 0; i < 30; i++) {
       cache.prefetch(LARGE);
-      assertAndRelease(cache.read(LARGE), LARGE);
+      assertContent(readWhole(cache, LARGE), LARGE);
     }
     assertThat(cache.statistics().memcached().hits()).isEqualTo(1);
     assertThat(cache.statistics().memcached().misses()).isZero();
@@ -150,12 +152,12 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Test
   void ranges_come_from_memcached_until_more_than_half_has_travelled() throws Exception {
-    cache.read(LARGE).release();
+    readWhole(cache, LARGE);
     FakeSource other = onAnotherHost();
     byte[] bytes = TestBlocks.bytesOf(LARGE);
     for (int i = 0; !memory.contains(LARGE); i++) {
       ByteBuffer dst = ByteBuffer.allocate(4096);
-      cache.readRange(LARGE, i * 600_000, dst);
+      cache.read(ReadMode.RANGE, LARGE, i * 600_000, dst);
       assertThat(dst.array()).isEqualTo(Arrays.copyOfRange(bytes, i * 600_000, i * 600_000 + 4096));
       assertThat(i).isLessThan(6);
     }
@@ -165,7 +167,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void a_range_that_memcached_does_not_have_comes_from_the_source_alone() throws Exception {
     ByteBuffer dst = ByteBuffer.allocate(4096);
-    cache.readRange(LARGE, 10, dst);
+    cache.read(ReadMode.RANGE, LARGE, 10, dst);
     assertThat(source.rangeLoads(LARGE)).isEqualTo(1);
     TestOptions.untilIdle(memcached);
     assertThat(memcached.present(List.of(LARGE))).isEmpty();
@@ -177,7 +179,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     cache =
         open(
             pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, true, false, false, true));
-    cache.read(LARGE).release();
+    readWhole(cache, LARGE);
     PagedBytes content = TestBlocks.content(pool, BLOCK);
     cache.share(BLOCK, content.buffers()).get();
     content.release();
@@ -195,7 +197,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
             source,
             new TieredCacheOptions(LONG, 2, 4, true, true, false, false, false, true));
     assertThat(tiers().exists(PersistentCacheTier.MEMCACHED)).isTrue();
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     assertThat(disk.awaitWrites(LONG)).isTrue();
     memory.clear();
     assertThat(tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD)).isEqualTo(BLOCK.length());
@@ -233,7 +235,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Test
   void a_warmup_of_the_disk_takes_from_memcached_what_is_there() throws Exception {
-    cache.read(LARGE).release();
+    readWhole(cache, LARGE);
     FakeSource other = onAnotherHost();
     assertThat(tiers().warm(LARGE, PersistentCacheTier.DISK, HOLD)).isEqualTo(LARGE.length());
     assertThat(other.loads(LARGE)).isZero();
@@ -247,7 +249,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     assertThat(tiers().evict(BLOCK, PersistentCacheTier.MEMCACHED)).isTrue();
     assertThat(tiers().evict(BLOCK, PersistentCacheTier.MEMCACHED)).isFalse();
     assertThat(tiers().present(PersistentCacheTier.MEMCACHED, List.of(BLOCK))).isEmpty();
-    cache.read(BLOCK).release();
+    readWhole(cache, BLOCK);
     assertThat(source.loads(BLOCK)).isEqualTo(2);
   }
 
@@ -255,13 +257,13 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   void a_server_that_dies_is_no_error_to_a_reader_and_one_to_a_warmup() throws Exception {
     try (MemcachedProcess dying = MemcachedProcess.start()) {
       memcached.setServers(List.of(dying.server()));
-      cache.read(BLOCK).release();
+      readWhole(cache, BLOCK);
       TestOptions.untilIdle(memcached);
       dying.kill();
       cache.dropAll();
-      assertAndRelease(cache.read(BLOCK), BLOCK);
+      assertContent(readWhole(cache, BLOCK), BLOCK);
       ByteBuffer dst = ByteBuffer.allocate(10);
-      cache.readRange(LARGE, 0, dst);
+      cache.read(ReadMode.RANGE, LARGE, 0, dst);
       assertThat(source.loads(BLOCK)).isEqualTo(2);
       assertThatThrownBy(() -> tiers().warm(BLOCK, PersistentCacheTier.MEMCACHED, HOLD))
           .hasMessage("none of the memcached servers responds: " + dying.server());

@@ -1,10 +1,11 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
-import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.cache.readahead.ReadPattern;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -29,9 +30,6 @@ import org.slf4j.LoggerFactory;
 final class ObjectFileReader {
   private static final Logger log = LoggerFactory.getLogger(ObjectFileReader.class);
 
-  /** Blocks up to this size are always fetched whole. */
-  private static final int SMALL_BLOCK_BYTES = 256 << 10;
-
   /**
    * A read refetches the extents and retries if an object is missing after a compaction or another
    * mount's truncate.
@@ -49,9 +47,8 @@ final class ObjectFileReader {
   /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
 
-  /** One read, with the read-ahead advice from its stream. */
-  private record ReadContext(
-      ReadPatternTracker stream, long fileLength, ReadAheadPlanner.ReadAheadAdvice advice) {}
+  /** One read, with the pattern that its stream detected. */
+  private record ReadContext(ReadPatternTracker stream, long fileLength, ReadPattern pattern) {}
 
   ObjectFileReader(
       ObjectIoContext store,
@@ -152,21 +149,21 @@ final class ObjectFileReader {
     int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
     PagedBytesRange range =
         within + length > id.length() ? null : store.cache().borrow(id, within, length);
-    if (range != null && readAhead(stream, offset, length, fileLength).sequential()) {
+    if (range != null && readAhead(stream, offset, length, fileLength) != ReadPattern.RANDOM) {
       readAhead.hold(id, ExtentBlocks.rangeOf(offset - from, piece, id), stream);
     }
     return range;
   }
 
   /** Records a read and starts the prefetches that follow from it. */
-  private ReadAheadPlanner.ReadAheadAdvice readAhead(
+  private ReadPattern readAhead(
       ReadPatternTracker stream, long offset, int length, long fileLength) {
     ReadAheadPlanner.ReadAheadAdvice advice =
         stream.onRead(offset, length, fileLength, readAhead.limits(stream));
     for (FileRange range : advice.ahead()) {
-      prefetch(stream, range, advice.isLongRun());
+      prefetch(stream, range, advice.pattern());
     }
-    return advice;
+    return advice.pattern();
   }
 
   private void readExtents(ReadContext read, long offset, ByteBuffer dst) throws IOException {
@@ -240,62 +237,43 @@ final class ObjectFileReader {
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
       if (!readPending(id, within, part)) {
-        if (id.length() <= SMALL_BLOCK_BYTES) {
-          readSmall(id, within, part);
-        } else if (read.advice.sequential() && shouldFetchWhole(id, read.advice.isLongRun())) {
+        ReadMode mode = store.cache().modeFor(id, read.pattern);
+        if (mode == ReadMode.STREAM) {
           readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);
-          readSequential(read, id, within, part);
-        } else {
-          // A tensor that is copied backwards starts with a jump into the read-ahead window.
-          if (readAhead.holds(id)) {
-            growWindowIfStalled(read, id);
-          }
-          store.cache().readRange(id, within, part);
         }
+        if (expectsPrefetched(read, mode, id)) {
+          growWindowIfStalled(read, id);
+        }
+        store.cache().read(mode, id, within, part);
       }
       dst.position(dst.position() + count);
       done += count;
     }
   }
 
-  private void readSequential(ReadContext read, SliceBlockId id, int within, ByteBuffer dst)
-      throws IOException {
-    if (read.advice.isLongRun()) {
-      growWindowIfStalled(read, id);
-    }
-    store.cache().readSequential(id, within, dst);
+  /** Whether a wait for the block would show that the read-ahead window is too small. */
+  private boolean expectsPrefetched(ReadContext read, ReadMode mode, SliceBlockId id) {
+    return switch (mode) {
+      case WHOLE -> false;
+      case STREAM -> read.pattern == ReadPattern.LONG_RUN;
+      // A tensor that is copied backwards starts with a jump into the read-ahead window.
+      case RANGE -> readAhead.holds(id);
+    };
   }
 
   private void growWindowIfStalled(ReadContext read, SliceBlockId id) {
     if (!store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
       for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
-        prefetch(read.stream, range, true);
+        prefetch(read.stream, range, ReadPattern.LONG_RUN);
       }
     }
-  }
-
-  private void readSmall(SliceBlockId id, int within, ByteBuffer dst) throws IOException {
-    PagedBytes content = store.cache().read(id, dst.remaining());
-    try {
-      content.copyTo(within, dst, dst.remaining());
-    } finally {
-      content.release();
-    }
-  }
-
-  /**
-   * Returns whether to fetch the whole block. A block on a local disk is as cheap to read in
-   * ranges, and a short sequential run may be a single record.
-   */
-  private boolean shouldFetchWhole(SliceBlockId id, boolean isSustained) {
-    return isSustained || !store.cache().isOnDisk(id);
   }
 
   /**
    * Prefetches a range. Only committed blocks matter, since those being uploaded are already in
    * memory.
    */
-  private void prefetch(ReadPatternTracker stream, FileRange range, boolean isSustained) {
+  private void prefetch(ReadPatternTracker stream, FileRange range, ReadPattern pattern) {
     try {
       long at = range.offset();
       long end = range.offset() + range.length();
@@ -308,7 +286,7 @@ final class ObjectFileReader {
             from,
             to,
             (piece, id) -> {
-              if (shouldFetchWhole(id, isSustained)) {
+              if (store.cache().isWorthStreaming(id, pattern)) {
                 readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), stream);
                 store.cache().prefetch(id);
               }

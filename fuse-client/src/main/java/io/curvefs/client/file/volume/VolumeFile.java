@@ -4,13 +4,13 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
+import io.curvefs.cache.readahead.ReadPattern;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
 import io.curvefs.client.file.volume.VolumeReadAheadCache.ReadSource;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -92,7 +92,7 @@ final class VolumeFile implements FileIo {
       ReadSource clean = new ReadSource(reader, stamp);
       List<FileRange> ahead = new ArrayList<>(advice.ahead());
       // a device has little latency, so the window simply grows to its limit
-      if (advice.isLongRun()) {
+      if (advice.pattern() == ReadPattern.LONG_RUN) {
         ahead.addAll(stream.stalled(attributes.length(), limits));
       }
       for (FileRange range : ahead) {
