@@ -6,11 +6,13 @@ import io.curvefs.metaserver.node.DataDirectoryCheck;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -146,6 +148,24 @@ public final class MetaServerCommand implements Callable<Integer> {
       description = "Raft election timeout in milliseconds. Default: 2000")
   private int electionMillis = RaftSettings.DEFAULT.electionMillis();
 
+  @Option(
+      names = "--session-lease-millis",
+      hidden = true,
+      description = "For tests: shortens the session lease.")
+  private long sessionLeaseMillis = LeasePeriods.DEFAULT.session().toMillis();
+
+  @Option(
+      names = "--metadata-lease-millis",
+      hidden = true,
+      description = "For tests: shortens the metadata lease.")
+  private long metadataLeaseMillis = LeasePeriods.DEFAULT.metadata().toMillis();
+
+  @Option(
+      names = "--lease-cooldown-millis",
+      hidden = true,
+      description = "For tests: shortens the lease cooldown.")
+  private long leaseCooldownMillis = LeasePeriods.DEFAULT.cooldown().toMillis();
+
   @Override
   public Integer call() throws Exception {
     if (config != null) {
@@ -195,7 +215,11 @@ public final class MetaServerCommand implements Callable<Integer> {
                 blockCacheMib << 20,
                 writeBufferMib << 20,
                 RaftSettings.DEFAULT.withElectionMillis(electionMillis),
-                new ClusterKeyConfig(open, tokenFile)),
+                new ClusterKeyConfig(open, tokenFile),
+                new LeasePeriods(
+                    Duration.ofMillis(sessionLeaseMillis),
+                    Duration.ofMillis(metadataLeaseMillis),
+                    Duration.ofMillis(leaseCooldownMillis))),
             registry,
             announce,
             message -> {

@@ -13,6 +13,7 @@ import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -94,7 +95,8 @@ class ClusterHealthTest {
               8 << 20,
               8 << 20,
               new RaftSettings(800, 3600, 0, 5_000),
-              ClusterKeyConfig.OPEN);
+              ClusterKeyConfig.OPEN,
+              LeasePeriods.DEFAULT);
       servers.put(
           peer.getKey(),
           MetaServer.start(config, new SimpleMeterRegistry(), () -> {}, message -> {}));

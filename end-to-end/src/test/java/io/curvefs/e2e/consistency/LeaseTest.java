@@ -34,6 +34,11 @@ class LeaseTest {
     String fileSystem = SharedCluster.newFileSystem();
     reader = SharedCluster.get().mount(fileSystem);
     writer = SharedCluster.get().mount(fileSystem);
+    // Both at once, so that only the first test waits for the lease cooldown.
+    Shell.bash(
+        writer.root(),
+        "mkdir -p {set,kept}/class; for i in $(seq %d); do echo $i | tee {set,kept}/class/$i; done"
+            .formatted(FILES));
   }
 
   @AfterAll
@@ -42,12 +47,8 @@ class LeaseTest {
     writer.unmount();
   }
 
-  /** Writes a set and reads it here until that asks nobody. */
+  /** Reads a set here until that asks nobody. */
   private static void lease(String set) {
-    Shell.bash(
-        writer.root(),
-        "mkdir -p %s/class; for i in $(seq %d); do echo $i > %s/class/$i; done"
-            .formatted(set, FILES, set));
     Await.until("an epoch that asks nobody", Duration.ofSeconds(30), () -> epoch(set) == 0);
   }
 

@@ -303,7 +303,7 @@ class LockTest {
         () -> ours.ask("flock(f, LOCK_EX | LOCK_NB)").equals("ok"));
   }
 
-  /** All in one test: each has to wait for a session to run out. */
+  /** All in one test: each has to wait for a session to run out, with the default periods. */
   @Test
   void hosts_that_died_or_slept_lose_their_locks_and_what_they_wrote_under_them_never_lands() {
     Mount dying = SharedCluster.get().mount(here.fileSystem());

@@ -39,6 +39,8 @@ import org.junit.jupiter.api.Timeout;
 @Tag("volumes")
 @Tag("extended")
 class CrashTest {
+  private static final int SESSION_LEASE_MILLIS = 8_000;
+
   private static Cluster cluster;
 
   /** Outlasts whatever is started again. */
@@ -49,7 +51,11 @@ class CrashTest {
 
   @BeforeAll
   static void start() {
-    cluster = new Cluster(1);
+    cluster =
+        new Cluster(
+            1,
+            List.of(
+                "--session-lease-millis=" + SESSION_LEASE_MILLIS, "--metadata-lease-millis=5000"));
     cluster.createFileSystem("crashes");
     mount = cluster.unmounted("crashes");
     impatient = cluster.unmounted("crashes", "meta_timeout=3", "s3_timeout=5");
@@ -273,7 +279,7 @@ class CrashTest {
     Path path = impatient.path("silent");
     try (FileChannel file = FileChannel.open(path, CREATE, WRITE)) {
       cluster.metaserver(1).kill();
-      Thread.sleep(19_000); // the mount's share of the lease is 18 s
+      Thread.sleep(SESSION_LEASE_MILLIS);
       file.write(ByteBuffer.wrap(new byte[1_000_000]));
       assertThatThrownBy(() -> file.force(true)).hasMessageContaining("Input/output error");
       cluster.startMetaserver(1);

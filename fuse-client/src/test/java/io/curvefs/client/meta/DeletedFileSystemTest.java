@@ -40,7 +40,8 @@ class DeletedFileSystemTest {
                 .setDeleteFs(DeleteFsRequest.newBuilder().setName("train")));
         cluster.createFileSystem("train");
 
-        while (client.hasSession()) { // until its next beat
+        while (client.hasSession()) {
+          client.heartbeatNow();
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(50));
         }
         assertThatThrownBy(() -> client.mutations().change(InodeId.ROOT, change()))

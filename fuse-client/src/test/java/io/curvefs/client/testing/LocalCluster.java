@@ -10,6 +10,7 @@ import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import io.curvefs.proto.CheckSpace;
@@ -67,6 +68,15 @@ import org.jspecify.annotations.Nullable;
 /** Metaservers and an S3 endpoint in this process, on loopback, with one file system. */
 public final class LocalCluster implements AutoCloseable {
   public static final String BUCKET = "test-bucket";
+
+  /** For tests that wait for a heartbeat. A session still survives a stall of 4 s. */
+  public static final LeasePeriods SHORT_SESSIONS =
+      LeasePeriods.DEFAULT.withSession(Duration.ofSeconds(6));
+
+  /** For tests that wait for a lease on what another client has just changed. */
+  public static final LeasePeriods SHORT_COOLDOWN =
+      LeasePeriods.DEFAULT.withCooldown(Duration.ofMillis(100));
+
   private static final Duration LONG = Duration.ofSeconds(60);
   private static final int HASTE = 50;
 
@@ -74,6 +84,7 @@ public final class LocalCluster implements AutoCloseable {
   private final Map<ServerId, HostPort> peers;
   private final Map<ServerId, HostPort> joined = new TreeMap<>((a, b) -> a.value() - b.value());
   private final int groups;
+  private final LeasePeriods periods;
   private final Map<ServerId, MetaServer> servers = new TreeMap<>((a, b) -> a.value() - b.value());
   private final Map<ServerId, MeterRegistry> metrics =
       new TreeMap<>((a, b) -> a.value() - b.value());
@@ -84,11 +95,13 @@ public final class LocalCluster implements AutoCloseable {
   private int trashSeconds;
   private @Nullable HostPort relay;
 
-  private LocalCluster(Path directory, Map<ServerId, HostPort> peers, int groups)
+  private LocalCluster(
+      Path directory, Map<ServerId, HostPort> peers, int groups, LeasePeriods periods)
       throws IOException {
     this.directory = directory;
     this.peers = peers;
     this.groups = groups;
+    this.periods = periods;
     this.s3 = EmbeddedS3Server.start(EmbeddedS3Options.in(directory.resolve("s3"), BUCKET));
     for (ServerId id : peers.keySet()) {
       start(id);
@@ -96,7 +109,12 @@ public final class LocalCluster implements AutoCloseable {
   }
 
   public static LocalCluster start(Path directory, int count, int groups) throws IOException {
-    return new LocalCluster(directory, freePeers(count), groups);
+    return start(directory, count, groups, LeasePeriods.DEFAULT);
+  }
+
+  public static LocalCluster start(Path directory, int count, int groups, LeasePeriods periods)
+      throws IOException {
+    return new LocalCluster(directory, freePeers(count), groups, periods);
   }
 
   private static Map<ServerId, HostPort> freePeers(int count) {
@@ -128,7 +146,8 @@ public final class LocalCluster implements AutoCloseable {
             32 << 20,
             32 << 20,
             new RaftSettings(800, 3600, 0, 5_000),
-            ClusterKeyConfig.OPEN);
+            ClusterKeyConfig.OPEN,
+            periods);
     servers.put(
         id,
         MetaServer.start(

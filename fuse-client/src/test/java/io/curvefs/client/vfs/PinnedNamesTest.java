@@ -61,7 +61,7 @@ class PinnedNamesTest {
 
   @BeforeAll
   static void start(@TempDir Path directory) throws IOException {
-    cluster = LocalCluster.start(directory, 3, 2);
+    cluster = LocalCluster.start(directory, 3, 2, LocalCluster.SHORT_COOLDOWN);
   }
 
   @AfterAll

@@ -45,7 +45,7 @@ class ShuffledEpochsTest {
 
   @BeforeAll
   static void writeDataset(@TempDir Path directory) throws Exception {
-    cluster = LocalCluster.start(directory, 1, 1);
+    cluster = LocalCluster.start(directory, 1, 1, LocalCluster.SHORT_COOLDOWN);
     cluster.createFileSystem("fs");
     try (LocalMount writer = new LocalMount(cluster, "fs")) {
       Vfs vfs = writer.vfs;
@@ -75,7 +75,8 @@ class ShuffledEpochsTest {
             .mapToObj(file -> name(file).toStringUtf8())
             .map(name -> dataset.objects.put(ImportedDataset.PREFIX + "train/" + name, name))
             .toList());
-    Thread.sleep(3_100); // an inode that has just changed is not leased
+    // An inode that has just changed is not leased.
+    Thread.sleep(2 * LocalCluster.SHORT_COOLDOWN.cooldown().toMillis());
   }
 
   @AfterAll

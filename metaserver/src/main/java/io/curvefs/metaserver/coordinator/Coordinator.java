@@ -29,9 +29,7 @@ import org.jspecify.annotations.Nullable;
  * leader. Thread-safe.
  */
 public final class Coordinator {
-  /** A client that sends no heartbeat for this long is fenced. */
-  public static final Duration LEASE = Duration.ofSeconds(20);
-
+  private final Duration sessionLease;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> raft;
   private final WallClock clock;
   private final LongSupplier nanoTime;
@@ -48,9 +46,11 @@ public final class Coordinator {
   /**
    * Creates a coordinator without a replica.
    *
+   * @param sessionLease a client that sends no heartbeat for this long is fenced
    * @param nanoTime the monotonic clock for server reports and balancing steps
    */
-  public Coordinator(WallClock clock, LongSupplier nanoTime) {
+  public Coordinator(Duration sessionLease, WallClock clock, LongSupplier nanoTime) {
+    this.sessionLease = sessionLease;
     this.nanoTime = nanoTime;
     this.clock = clock;
   }
@@ -63,7 +63,7 @@ public final class Coordinator {
           public void started(long term) {
             SessionLeases leases =
                 new SessionLeases(
-                    LEASE,
+                    sessionLease,
                     System::nanoTime,
                     tables().sessions().stream()
                         .map(session -> new SessionId(session.getId()))
@@ -84,6 +84,10 @@ public final class Coordinator {
             leaderTerm = null;
           }
         });
+  }
+
+  Duration sessionLease() {
+    return sessionLease;
   }
 
   CoordinatorTables tables() {

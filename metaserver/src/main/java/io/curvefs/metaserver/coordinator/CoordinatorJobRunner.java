@@ -557,13 +557,13 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
         .build();
   }
 
-  private static ErrorCodeException mounted(String name, List<Session> sessions) {
+  private ErrorCodeException mounted(String name, List<Session> sessions) {
     List<String> where = sessions.stream().map(s -> s.getHost() + ":" + s.getMountPoint()).toList();
     return new ErrorCodeException(
         ErrorCode.MOUNTED,
         ("file system '%s' is mounted (%s): unmount it first; the session of a dead"
                 + " client expires after %s s")
-            .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
+            .formatted(name, String.join(", ", where), coordinator.sessionLease().toSeconds()));
   }
 
   private CoordinatorTables readTables() throws IOException {

@@ -173,7 +173,7 @@ public final class CoordinatorService {
         : List.of(tables.requireFileSystem(list.getName()));
   }
 
-  private static CoordinateReply clients(
+  private CoordinateReply clients(
       LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);
@@ -277,9 +277,9 @@ public final class CoordinatorService {
         });
   }
 
-  private static CoordinateReply.Builder lease(CoordinatorTables tables) {
+  private CoordinateReply.Builder lease(CoordinatorTables tables) {
     return CoordinateReply.newBuilder()
-        .setLeaseMillis(Coordinator.LEASE.toMillis())
+        .setLeaseMillis(coordinator.sessionLease().toMillis())
         .setRoutingEpoch(tables.cluster().getRoutingEpoch());
   }
 

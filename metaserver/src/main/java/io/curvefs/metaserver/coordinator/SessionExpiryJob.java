@@ -86,7 +86,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     coordinator.tables().sessions().stream()
         .filter(known -> known.getId() == session.value())
         .forEach(known -> reign.lost().add(known.getFileSystem()));
-    log.info("session {} expired: no heartbeat for {}", session, Coordinator.LEASE);
+    log.info("session {} expired: no heartbeat for {}", session, coordinator.sessionLease());
     steps.propose(
         reign,
         CoordinatorChange.newBuilder()

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.Session;
@@ -21,6 +22,9 @@ import java.util.function.LongSupplier;
 final class SessionLeases {
   private final Duration lease;
   private final LongSupplier nanoTime;
+
+  /** Sessions of earlier terms. Their mounts may count on the longest possible lease. */
+  private final Set<SessionId> inherited;
 
   @GuardedBy("this")
   private final Map<SessionId, Long> lastHeartbeat = new HashMap<>();
@@ -43,6 +47,7 @@ final class SessionLeases {
    */
   SessionLeases(Duration lease, LongSupplier nanoTime, Collection<SessionId> live) {
     this.lease = lease;
+    this.inherited = Set.copyOf(live);
     this.nanoTime = nanoTime;
     this.lastCheckedAt = nanoTime.getAsLong();
     live.forEach(this::begin);
@@ -70,7 +75,7 @@ final class SessionLeases {
    */
   synchronized boolean expire(SessionId session) {
     Long at = lastHeartbeat.get(session);
-    if (at != null && hasExpired(at, nanoTime.getAsLong())) {
+    if (at != null && hasExpired(session, at, nanoTime.getAsLong())) {
       closing.add(session);
     }
     return closing.contains(session);
@@ -130,8 +135,9 @@ final class SessionLeases {
     return lastHeartbeat.size();
   }
 
-  private boolean hasExpired(long at, long now) {
-    return now - at > lease.toNanos();
+  private boolean hasExpired(SessionId session, long at, long now) {
+    Duration period = inherited.contains(session) ? LeasePeriods.DEFAULT.session() : lease;
+    return now - at > period.toNanos();
   }
 
   /**
@@ -147,7 +153,7 @@ final class SessionLeases {
       lastHeartbeat.replaceAll((session, at) -> Math.min(now, at + sinceLastCheck));
     }
     return lastHeartbeat.entrySet().stream()
-        .filter(entry -> hasExpired(entry.getValue(), now))
+        .filter(entry -> hasExpired(entry.getKey(), entry.getValue(), now))
         .map(Map.Entry::getKey)
         .toList();
   }

@@ -6,6 +6,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -69,7 +70,12 @@ public final class LeaderState {
    *
    * @param mayHaveLeases whether a session may hold a lease from an earlier leader
    */
-  LeaderState(RaftGroupId group, long term, RowView rows, Predicate<SessionId> mayHaveLeases) {
+  LeaderState(
+      RaftGroupId group,
+      long term,
+      RowView rows,
+      LeasePeriods periods,
+      Predicate<SessionId> mayHaveLeases) {
     this.group = group;
     this.term = term;
     this.inodes = new InodeAllocator(rows);
@@ -84,6 +90,7 @@ public final class LeaderState {
     this.leases =
         new InodeLeaseTable(
             term,
+            periods,
             sessions.stream().filter(mayHaveLeases).toList(),
             System::nanoTime,
             this::onUnresponsiveSession);

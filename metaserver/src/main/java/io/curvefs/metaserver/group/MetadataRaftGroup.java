@@ -9,6 +9,7 @@ import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.store.RowView;
@@ -61,6 +62,7 @@ public final class MetadataRaftGroup {
    */
   public MetadataRaftGroup(
       RaftGroupReplica<Outcome> raft,
+      LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
       ForegroundLoad foreground) {
     this.foreground = foreground;
@@ -69,7 +71,7 @@ public final class MetadataRaftGroup {
         new LeadershipListener() {
           @Override
           public void started(long term) {
-            leadership = new LeaderState(raft.id(), term, raft.rows(), mayHaveLeases);
+            leadership = new LeaderState(raft.id(), term, raft.rows(), periods, mayHaveLeases);
           }
 
           @Override

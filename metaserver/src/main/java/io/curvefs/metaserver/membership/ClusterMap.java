@@ -5,7 +5,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
@@ -202,7 +202,7 @@ public final class ClusterMap implements PartitionPlacement {
    */
   Set<SessionId> mayHaveLeases(CoordinateReply reply) {
     Long seen = leasesSeen;
-    if (seen == null || System.nanoTime() - seen > InodeLeaseTable.LEASE.toNanos()) {
+    if (seen == null || System.nanoTime() - seen > LeasePeriods.DEFAULT.metadata().toNanos()) {
       return Set.of(); // some metaserver does not support leases
     }
     Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());

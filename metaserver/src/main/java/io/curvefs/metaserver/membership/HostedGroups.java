@@ -13,6 +13,7 @@ import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -45,6 +46,7 @@ public final class HostedGroups implements AutoCloseable {
   private final DataDirectory directory;
   private final ServerMetrics metrics;
   private final Coordinator coordinator;
+  private final LeasePeriods periods;
   private final Predicate<SessionId> mayHaveLeases;
   private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground = new ForegroundLoad(System::nanoTime);
@@ -60,11 +62,13 @@ public final class HostedGroups implements AutoCloseable {
       DataDirectory directory,
       ServerMetrics metrics,
       Coordinator coordinator,
+      LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases) {
     this.host = host;
     this.directory = directory;
     this.metrics = metrics;
     this.coordinator = coordinator;
+    this.periods = periods;
     this.mayHaveLeases = mayHaveLeases;
   }
 
@@ -98,7 +102,7 @@ public final class HostedGroups implements AutoCloseable {
         };
     RaftGroupReplica<Outcome> raft =
         host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
-    MetadataRaftGroup group = new MetadataRaftGroup(raft, mayHaveLeases, foreground);
+    MetadataRaftGroup group = new MetadataRaftGroup(raft, periods, mayHaveLeases, foreground);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.node;
 
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
 import java.util.List;
@@ -25,6 +26,7 @@ import java.util.regex.Pattern;
  * @param writeBufferBytes the buffer size for unflushed rows, shared by all groups
  * @param raft the Raft settings
  * @param access the authentication settings
+ * @param periods the periods of the leases that this server grants
  */
 public record MetaServerConfig(
     ServerId id,
@@ -37,7 +39,8 @@ public record MetaServerConfig(
     long blockCacheBytes,
     long writeBufferBytes,
     RaftSettings raft,
-    ClusterKeyConfig access) {
+    ClusterKeyConfig access,
+    LeasePeriods periods) {
 
   public static final int DATA_GROUPS_DEFAULT = 3;
   public static final long BLOCK_CACHE_BYTES_DEFAULT = 256L << 20;

@@ -187,11 +187,13 @@ public final class MetaServer implements AutoCloseable {
                 config.raft(),
                 fatal));
     metrics.gauge("curvefs.store.block.cache.bytes", resources::blockCacheBytes);
-    Coordinator coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
+    Coordinator coordinator =
+        new Coordinator(config.periods().session(), WallClock.SYSTEM, System::nanoTime);
     metrics.gauge("curvefs.sessions", coordinator::sessions);
     HostedGroups hosted =
         closeOnShutdown(
-            new HostedGroups(host, directory, metrics, coordinator, map::mayHaveLeases));
+            new HostedGroups(
+                host, directory, metrics, coordinator, config.periods(), map::mayHaveLeases));
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))

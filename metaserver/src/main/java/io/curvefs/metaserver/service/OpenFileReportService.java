@@ -25,9 +25,6 @@ import java.util.concurrent.TimeUnit;
  * the responses. Thread-safe.
  */
 record OpenFileReportService(PartitionPlacement placement, SessionAdmission admission) {
-  /** Below the clients' 4 s timeout per attempt. */
-  private static final int WAIT_MILLIS_MAX = 3000;
-
   CompletableFuture<KeepOpenReply> handle(MetadataRaftGroup group, KeepOpenRequest request) {
     LeaderState leadership = group.leadership();
     if (leadership == null) {
@@ -102,7 +99,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
     InodeLeaseTable.LeaseRenewal renewal = leases.renew(session);
     reply.setLease(renewal.lease());
     if (renewal.renewed()) {
-      reply.setLeaseMillis((int) InodeLeaseTable.LEASE.toMillis());
+      reply.setLeaseMillis((int) leases.periods().metadata().toMillis());
     }
     return group
         .barrier(leadership)
@@ -113,7 +110,9 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                     : leases
                         .awaitRecall(session)
                         .completeOnTimeout(
-                            null, Math.min(waitMillis, WAIT_MILLIS_MAX), TimeUnit.MILLISECONDS))
+                            null,
+                            Math.min(waitMillis, leases.periods().pollMillisMax()),
+                            TimeUnit.MILLISECONDS))
         .thenCompose(
             waited -> {
               // the new leader is waiting for this session's report

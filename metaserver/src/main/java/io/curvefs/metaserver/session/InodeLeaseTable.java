@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
-import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -25,20 +24,14 @@ import org.jspecify.annotations.Nullable;
  * Tracks, for one leader term, which sessions hold leases to cache inodes and their directory
  * entries. Invariant: an inode does not change until every holder has invalidated it or the
  * holder's lease has expired. Leases from earlier leaders count as invalidated once every session
- * has reported, or after one lease period. Has no external dependency except the clock.
- * Thread-safe.
+ * has reported, or after the longest possible lease period. Has no external dependency except the
+ * clock. Thread-safe.
  *
  * <p>Holders are tracked per range of 256 inode numbers, mostly files that are written and read
  * together, because a record per file and session would mean billions of records. Each inode also
  * records whether it is leased at all.
  */
 public final class InodeLeaseTable {
-  /**
-   * The lease duration, measured from the renewal request. Sessions use a tenth less, measured from
-   * when they sent the request.
-   */
-  public static final Duration LEASE = Duration.ofSeconds(10);
-
   /** The heap that one range takes. */
   private static final int RANGE_BYTES = 720;
 
@@ -53,7 +46,7 @@ public final class InodeLeaseTable {
 
   private final LongSupplier nanoTime;
   private final Consumer<SessionId> onUnresponsive;
-  private final long leaseNanos;
+  private final LeasePeriods periods;
 
   /** The last lease or recall number. No other leader of the group uses the same numbers. */
   @GuardedBy("this")
@@ -133,14 +126,22 @@ public final class InodeLeaseTable {
    */
   public InodeLeaseTable(
       long term,
+      LeasePeriods periods,
       Collection<SessionId> earlierTermHolders,
       LongSupplier nanoTime,
       Consumer<SessionId> onUnresponsive) {
-    this(term, earlierTermHolders, nanoTime, onUnresponsive, Runtime.getRuntime().maxMemory());
+    this(
+        term,
+        periods,
+        earlierTermHolders,
+        nanoTime,
+        onUnresponsive,
+        Runtime.getRuntime().maxMemory());
   }
 
   InodeLeaseTable(
       long term,
+      LeasePeriods periods,
       Collection<SessionId> earlierTermHolders,
       LongSupplier nanoTime,
       Consumer<SessionId> onUnresponsive,
@@ -151,15 +152,19 @@ public final class InodeLeaseTable {
     this.earlierTermHolders = new HashSet<>(earlierTermHolders);
     this.nanoTime = nanoTime;
     this.onUnresponsive = onUnresponsive;
-    this.leaseNanos = LEASE.toNanos();
-    this.settledAt = nanoTime.getAsLong() + leaseNanos;
-    this.changes = new LeaseConflictTracker(nanoTime.getAsLong());
+    this.periods = periods;
+    this.settledAt = nanoTime.getAsLong() + LeasePeriods.DEFAULT.metadata().toNanos();
+    this.changes = new LeaseConflictTracker(periods.cooldown(), nanoTime.getAsLong());
     if (earlierTermHolders.isEmpty()) {
       settled.complete(null);
     }
   }
 
   // ---- leases ----
+
+  public LeasePeriods periods() {
+    return periods;
+  }
 
   /**
    * The result of a lease request.
@@ -182,7 +187,7 @@ public final class InodeLeaseTable {
     }
     boolean renewed = holder.recalls.isEmpty();
     if (renewed) {
-      holder.until = nanoTime.getAsLong() + leaseNanos;
+      holder.until = nanoTime.getAsLong() + periods.metadata().toNanos();
     }
     return new LeaseRenewal(holder.lease, renewed, isNew);
   }

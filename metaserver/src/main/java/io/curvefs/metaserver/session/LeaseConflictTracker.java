@@ -10,13 +10,12 @@ import java.util.Arrays;
  * unnecessarily. Not thread-safe.
  */
 final class LeaseConflictTracker {
-  /** A changed inode is not leased for this long, because it is likely to change again. */
-  static final Duration LEASE_COOLDOWN = Duration.ofSeconds(3);
-
   /** Stands for several sessions. Never a real session ID. */
   static final int SEVERAL = 0;
 
   private static final int CELLS = 1 << 16;
+
+  private final long cooldownNanos;
 
   /** Number of changes in progress, per cell. */
   private final int[] changing = new int[CELLS];
@@ -38,9 +37,10 @@ final class LeaseConflictTracker {
    *
    * @param now the current time on the monotonic clock, which all times here use
    */
-  LeaseConflictTracker(long now) {
-    Arrays.fill(changed, now - LEASE_COOLDOWN.toNanos());
-    Arrays.fill(changedBefore, now - LEASE_COOLDOWN.toNanos());
+  LeaseConflictTracker(Duration cooldown, long now) {
+    this.cooldownNanos = cooldown.toNanos();
+    Arrays.fill(changed, now - cooldownNanos);
+    Arrays.fill(changedBefore, now - cooldownNanos);
   }
 
   private static int cell(FileKey file) {
@@ -66,7 +66,7 @@ final class LeaseConflictTracker {
   /** The inode has changed, and reads that start from now on may be leased. */
   void endWithoutPause(FileKey file, long now) {
     int cell = cell(file);
-    long pauseStart = now - LEASE_COOLDOWN.toNanos();
+    long pauseStart = now - cooldownNanos;
     changing[cell]--;
     changed[cell] += Math.max(0, pauseStart - changed[cell]);
     changedBefore[cell] += Math.max(0, pauseStart - changedBefore[cell]);
@@ -93,6 +93,6 @@ final class LeaseConflictTracker {
       return true;
     }
     long byOthers = changedBy[cell] == session ? changedBefore[cell] : changed[cell];
-    return readTimestamp - byOthers < LEASE_COOLDOWN.toNanos();
+    return readTimestamp - byOthers < cooldownNanos;
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
@@ -88,7 +89,8 @@ final class AuthenticatedServers implements AutoCloseable {
             8 << 20,
             8 << 20,
             new RaftSettings(800, 3600, 0, 5_000),
-            new ClusterKeyConfig(open, tokenFile(id)));
+            new ClusterKeyConfig(open, tokenFile(id)),
+            LeasePeriods.DEFAULT);
     running.put(id, MetaServer.start(config, new SimpleMeterRegistry(), waiting, why -> {}));
   }
 

@@ -9,6 +9,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.BalanceLimits;
@@ -95,7 +96,7 @@ class BalanceStepExecutorTest {
             List.of(address),
             new CoordinatorStateMachine(),
             kind -> {});
-    coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
+    coordinator = new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, nanoTime::get);
     coordinator.attachReplica(raft);
     ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
     ReplicaMover moves =

@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.CoordinatorChange;
@@ -70,7 +71,7 @@ class ClusterExpanderTest {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(WallClock.SYSTEM, () -> 0);
+    coordinator = new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, () -> 0);
     group = new LoneGroup(directory, coordinator);
     while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(1_000_000);

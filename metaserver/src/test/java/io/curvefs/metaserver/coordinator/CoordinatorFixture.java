@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
@@ -144,7 +145,8 @@ abstract class CoordinatorFixture {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
+    coordinator =
+        new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     List<GroupInfo> groups =
         List.of(GroupInfo.newBuilder().setId(1).build(), GroupInfo.newBuilder().setId(2).build());

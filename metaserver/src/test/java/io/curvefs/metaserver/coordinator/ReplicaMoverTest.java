@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -67,7 +68,8 @@ class ReplicaMoverTest {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(WallClock.SYSTEM, System::nanoTime);
+    coordinator =
+        new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     until(() -> coordinator.leaderTerm() != null);
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");

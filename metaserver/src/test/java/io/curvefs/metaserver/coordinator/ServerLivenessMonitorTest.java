@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.RegisterServer;
@@ -30,7 +31,8 @@ class ServerLivenessMonitorTest {
 
   @TempDir private Path directory;
   private final AtomicLong nanoTime = new AtomicLong();
-  private final Coordinator coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
+  private final Coordinator coordinator =
+      new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, nanoTime::get);
   private final List<String> told = new ArrayList<>();
   private final ServerLivenessMonitor watch =
       new ServerLivenessMonitor(

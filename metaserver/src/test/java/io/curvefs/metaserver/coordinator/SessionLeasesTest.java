@@ -62,4 +62,15 @@ class SessionLeasesTest {
     assertThat(expiredAfter(9)).isEmpty();
     assertThat(expiredAfter(3)).containsExactlyInAnyOrder(ONE, OTHER);
   }
+
+  @Test
+  void a_shortened_lease_applies_only_to_the_sessions_of_this_term() {
+    SessionLeases shortened = new SessionLeases(Duration.ofSeconds(5), nanos::get, List.of(ONE));
+    shortened.begin(OTHER);
+    for (int second = 1; second <= 21; second++) {
+      nanos.addAndGet(Duration.ofSeconds(1).toNanos());
+      assertThat(shortened.expired().contains(OTHER)).isEqualTo(second > 5);
+      assertThat(shortened.expired().contains(ONE)).isEqualTo(second > 20);
+    }
+  }
 }

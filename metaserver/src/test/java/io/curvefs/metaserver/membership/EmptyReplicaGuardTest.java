@@ -12,6 +12,7 @@ import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -45,7 +46,8 @@ class EmptyReplicaGuardTest {
             8 << 20,
             8 << 20,
             RaftSettings.DEFAULT,
-            ClusterKeyConfig.OPEN);
+            ClusterKeyConfig.OPEN,
+            LeasePeriods.DEFAULT);
     ListAppender<ILoggingEvent> lines = new ListAppender<>();
     lines.start();
     Logger log = (Logger) LoggerFactory.getLogger(EmptyReplicaGuard.class);

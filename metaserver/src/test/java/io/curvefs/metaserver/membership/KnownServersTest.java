@@ -8,6 +8,7 @@ import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
@@ -42,7 +43,8 @@ class KnownServersTest {
                 8 << 20,
                 8 << 20,
                 RaftSettings.DEFAULT,
-                ClusterKeyConfig.OPEN));
+                ClusterKeyConfig.OPEN,
+                LeasePeriods.DEFAULT));
     opened.joined("cluster");
     opened.markUsed();
     return opened;

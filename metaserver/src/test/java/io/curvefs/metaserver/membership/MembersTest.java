@@ -10,6 +10,7 @@ import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GetRouting;
@@ -79,7 +80,8 @@ class MembersTest {
         8 << 20,
         8 << 20,
         new RaftSettings(500, 3600, 0, 5_000),
-        ClusterKeyConfig.OPEN);
+        ClusterKeyConfig.OPEN,
+        LeasePeriods.DEFAULT);
   }
 
   private MetaServer start(MetaServerConfig config) throws IOException {

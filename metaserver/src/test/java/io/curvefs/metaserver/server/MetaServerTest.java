@@ -10,6 +10,7 @@ import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.rpc.HostPort;
@@ -62,7 +63,8 @@ class MetaServerTest {
         8 << 20,
         8 << 20,
         RaftSettings.DEFAULT,
-        ClusterKeyConfig.OPEN);
+        ClusterKeyConfig.OPEN,
+        LeasePeriods.DEFAULT);
   }
 
   private MetaServerConfig alone(int id) {
@@ -250,7 +252,8 @@ class MetaServerTest {
                     8 << 20,
                     8 << 20,
                     RaftSettings.DEFAULT,
-                    ClusterKeyConfig.OPEN))
+                    ClusterKeyConfig.OPEN,
+                    LeasePeriods.DEFAULT))
         .hasMessageContaining("--zone")
         .hasMessageContaining("'" + zone + "'");
   }

@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -24,7 +25,7 @@ class LeasedRepliesTest {
 
   private long now;
   private final InodeLeaseTable leases =
-      new InodeLeaseTable(1, List.of(), () -> now, session -> {});
+      new InodeLeaseTable(1, LeasePeriods.DEFAULT, List.of(), () -> now, session -> {});
 
   @Test
   void files_of_a_page_that_are_just_being_removed_are_not_leased() {
@@ -42,7 +43,7 @@ class LeasedRepliesTest {
             .addAllEntries(
                 new NamespaceRows(rows, FILE_SYSTEM).list(InodeId.ROOT, ByteString.EMPTY, 100))
             .build();
-    now += InodeLeaseTable.LEASE.toNanos();
+    now += LeasePeriods.DEFAULT.metadata().toNanos();
     long lease = leases.renew(new SessionId(5)).lease();
 
     assertThat(answer(page, lease).getLease()).isEqualTo(lease);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -21,7 +22,7 @@ class InodeLeaseTableTest {
   private final InodeLeaseTable leases = table(List.of());
 
   private InodeLeaseTable table(List<SessionId> earlier) {
-    return new InodeLeaseTable(5, earlier, () -> now, silent::add, 256 << 20);
+    return new InodeLeaseTable(5, LeasePeriods.DEFAULT, earlier, () -> now, silent::add, 256 << 20);
   }
 
   private static List<InodeId> inodes(long first, long count) {
@@ -57,11 +58,11 @@ class InodeLeaseTableTest {
   @Test
   void nobody_is_leased_what_changes_or_has_just_changed() {
     InodeLeaseTable.InodeChange change = change(FILE);
-    now += LeaseConflictTracker.LEASE_COOLDOWN.multipliedBy(2).toNanos();
+    now += LeasePeriods.DEFAULT.cooldown().multipliedBy(2).toNanos();
     assertThat(refused(ONE, List.of(FILE))).as("it changes").containsExactly(FILE);
     long reading = leases.readTimestamp();
     change.end();
-    now += LeaseConflictTracker.LEASE_COOLDOWN.toNanos() + 1;
+    now += LeasePeriods.DEFAULT.cooldown().toNanos() + 1;
     assertThat(leases.lease(leases.renew(ONE).lease(), reading, FILE_SYSTEM, List.of(FILE)))
         .as("it was read before")
         .containsExactly(FILE);
@@ -73,7 +74,7 @@ class InodeLeaseTableTest {
     refused(ONE, List.of(FILE));
     long lease = leases.renew(ONE).lease();
     InodeLeaseTable.InodeChange change = change(FILE);
-    assertThat(change.maxWaitNanos()).isEqualTo(InodeLeaseTable.LEASE.toNanos());
+    assertThat(change.maxWaitNanos()).isEqualTo(LeasePeriods.DEFAULT.metadata().toNanos());
     assertThat(leases.renew(ONE).renewed()).as("before it has forgotten").isFalse();
     now += change.maxWaitNanos() - 1;
     leases.expire();
@@ -148,7 +149,8 @@ class InodeLeaseTableTest {
 
   @Test
   void the_smallest_heap_of_a_metaserver_leases_five_million_files_in_one_group() {
-    InodeLeaseTable table = new InodeLeaseTable(5, List.of(), () -> now, silent::add, 495 << 20);
+    InodeLeaseTable table =
+        new InodeLeaseTable(5, LeasePeriods.DEFAULT, List.of(), () -> now, silent::add, 495 << 20);
     List<InodeId> oneOfEachRange =
         LongStream.rangeClosed(1, 5_500_000 >> 8).mapToObj(i -> new InodeId(i << 8)).toList();
     long lease = table.renew(ONE).lease();
@@ -167,5 +169,25 @@ class InodeLeaseTableTest {
     assertThat(forget.inodes()).containsExactly(files.get(0));
     leases.acknowledgeRecall(ONE, forget.number());
     assertThat(refused(ONE, List.of(late))).isEmpty();
+  }
+
+  @Test
+  void a_leader_with_shortened_periods_waits_the_default_only_for_leases_of_earlier_terms() {
+    LeasePeriods periods =
+        new LeasePeriods(Duration.ofSeconds(6), Duration.ofSeconds(5), Duration.ofMillis(1));
+    InodeLeaseTable table = new InodeLeaseTable(5, periods, List.of(OTHER), () -> now, silent::add);
+    InodeLeaseTable.InodeChange first = table.begin(FILE_SYSTEM, List.of(FILE));
+    now += LeasePeriods.DEFAULT.metadata().toNanos() - 1;
+    table.expire();
+    assertThat(first.recalled()).isNotDone();
+    now++;
+    table.expire();
+    assertThat(first.recalled()).isDone();
+    first.end();
+
+    now += periods.cooldown().toNanos();
+    assertThat(table.lease(table.renew(ONE).lease(), now, FILE_SYSTEM, List.of(FILE))).isEmpty();
+    assertThat(table.begin(FILE_SYSTEM, List.of(FILE)).maxWaitNanos())
+        .isEqualTo(periods.metadata().toNanos());
   }
 }

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
@@ -67,6 +68,7 @@ public final class LocalGroup implements AutoCloseable {
     group =
         new MetadataRaftGroup(
             startGroup(id, host, address, directory, new DataGroupStateMachine()),
+            LeasePeriods.DEFAULT,
             session -> false,
             foreground);
     while (group.leadership() == null) {

@@ -6,6 +6,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.testing.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -86,7 +87,8 @@ class LeasesModelTest {
     Leader(long term, int[] rows, List<SessionId> earlier) {
       this.term = term;
       this.rows = rows;
-      this.leases = new InodeLeaseTable(term, earlier, () -> now, reported::remove);
+      this.leases =
+          new InodeLeaseTable(term, LeasePeriods.DEFAULT, earlier, () -> now, reported::remove);
     }
 
     /** Whether a majority confirms it. */
@@ -286,7 +288,7 @@ class LeasesModelTest {
             session,
             GROUP,
             renewal.lease(),
-            MetadataReadLeaseTracker.expiry(poll.asked, InodeLeaseTable.LEASE));
+            MetadataReadLeaseTracker.expiry(poll.asked, LeasePeriods.DEFAULT.metadata()));
       }
       poll(forget.number(), false, 0);
     }
@@ -421,6 +423,6 @@ class LeasesModelTest {
     assertThat(changes).isGreaterThan(200);
     assertThat(Duration.ofNanos(longestChange))
         .as("a change waits for one lease, and a leader for those of earlier ones")
-        .isLessThan(InodeLeaseTable.LEASE.plusSeconds(1));
+        .isLessThan(LeasePeriods.DEFAULT.metadata().plusSeconds(1));
   }
 }
