@@ -33,6 +33,9 @@ public interface BlockCache extends AutoCloseable {
    */
   void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
 
+  /** Reads a whole block without copying it. The caller must release the result. */
+  PagedBytes read(SliceBlockId id) throws IOException;
+
   /** Returns whether the block can be read without waiting for a slower tier. */
   boolean isInMemory(SliceBlockId id);
 

@@ -97,6 +97,12 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
+  public PagedBytes read(SliceBlockId id) throws IOException {
+    PagedBytes content = memory.read(id, id.length());
+    return content != null ? content : loadOrJoin(id, id.length());
+  }
+
+  @Override
   public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
