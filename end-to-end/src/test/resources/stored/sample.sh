@@ -1,4 +1,4 @@
-# What make-sample and open-sample share. They have set home, root and work.
+# Functions of make-sample, which sets home, root and work. StoredDataCompatibilityTest uses list.
 export AWS_EC2_METADATA_DISABLED=true CURVEFS_META=127.0.0.1:26700 CURVEFS_SECRET_KEY=sample-secret
 cfs=$home/bin/curvefs pids=()
 serve() { "$cfs" "$@" > "$work/$1.log" 2>&1 < /dev/null & pids+=($!); }

@@ -1,24 +1,127 @@
 package io.curvefs.e2e.recovery;
 
+import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
+import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.localcluster.LocalClusterArguments;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.embedded.EmbeddedS3Options;
+import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
-/** What earlier versions have stored opens whole. */
+/** Opens the sample that {@code make-sample} stored with each release, and compares every file. */
+@Tag("extended")
 class StoredDataCompatibilityTest {
   private static final Path SAMPLES = Checkout.HOME.resolve("end-to-end/src/test/resources/stored");
 
-  /** A metaserver, a bucket, a volume and a write-back journal, by the commit that wrote them. */
+  /** This release has no authentication, ACLs, quotas or backups in its sample. */
+  private static final String FIRST_RELEASE = "615ea76";
+
+  // The stored metadata refers to this directory and these ports.
+  private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
+  private static final int S3_PORT = 26900;
+  private static final int META_PORT = 26700;
+  private static final String META = LocalClusterArguments.address(META_PORT);
+
+  @TempDir Path work;
+  private boolean hasTokens;
+
+  static List<String> releases() throws IOException {
+    List<String> releases =
+        Files.readAllLines(Checkout.HOME.resolve("CHANGELOG.md")).stream()
+            .filter(heading -> heading.startsWith("## ") && !heading.equals("## Unreleased"))
+            .map(heading -> heading.split(" ", -1)[1])
+            .toList();
+    assertThat(releases).contains(FIRST_RELEASE);
+    return releases;
+  }
+
   @ParameterizedTest
-  @ValueSource(strings = "615ea76")
-  void what_a_commit_has_stored_opens_whole(String commit) {
-    Shell.Result result =
-        Shell.run(
-            SAMPLES.resolve("open-sample"), Checkout.HOME, SAMPLES.resolve(commit + ".tar.gz"));
-    assertThat(result.ok().out()).contains("everything is there");
+  @MethodSource("releases")
+  void everything_that_a_release_stored_is_readable(String release) throws IOException {
+    Path sample = SAMPLES.resolve(release + ".tar.gz");
+    assertThat(sample).as("every release needs a sample: create it with make-sample").exists();
+    hasTokens = !release.equals(FIRST_RELEASE);
+    Shell.run("rm", "-rf", ROOT).ok(); // left by a run that was killed
+    Shell.run("tar", "-C", ROOT.getParent(), "--xattrs", "-xzf", sample).ok();
+    assertThat(ROOT.resolve("commit")).content().startsWith(release);
+    EmbeddedS3Server s3 =
+        EmbeddedS3Server.start(
+            EmbeddedS3Options.in(ROOT.resolve("s3"), "sample")
+                .listeningOn("127.0.0.1", S3_PORT)
+                .withKeys(S3Credentials.of("sample", "sample-secret")));
+    try (s3) {
+      Daemon metaserver =
+          Daemon.start(
+              work.resolve("metaserver.log"),
+              "metaserver 1",
+              LocalClusterArguments.metaserver(1, META_PORT, ROOT.resolve("meta")));
+      try {
+        checkBucket();
+        checkVolume();
+        if (!release.equals(FIRST_RELEASE)) {
+          checkAclsQuotaAndBackup();
+        }
+        curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
+        curvefs("umount", work.resolve("fast")).ok();
+      } finally {
+        Shell.run("umount", "-l", work.resolve("train"), work.resolve("fast"));
+        metaserver.kill();
+      }
+    } finally {
+      Shell.run("rm", "-rf", ROOT).ok();
+    }
+  }
+
+  private void checkBucket() throws IOException {
+    Path train = mountAndCompare("train", "writeback", "writeback_dir=" + ROOT.resolve("journal"));
+    Shell.bash(train, "sha256sum -c " + ROOT.resolve("journal.list"));
+    asAdmin("trash", "restore", "train", "/removed");
+    assertThat(train.resolve("removed/inside")).hasContent("gone");
+  }
+
+  private void checkVolume() throws IOException {
+    mountAndCompare("fast");
+    asAdmin("fsck", "fast");
+  }
+
+  private void checkAclsQuotaAndBackup() {
+    for (String name : List.of("train", "fast")) {
+      assertThat(Shell.bash(work.resolve(name), "getfacl -n tree/acl")).contains("user:1234:rw-");
+    }
+    assertThat(asAdmin("quota", "get", "train", "/tree")).containsPattern("\\b7(\\.0+)? GiB");
+    curvefs("restore", ROOT.resolve("cluster.backup"), "--data-dir", work.resolve("restored")).ok();
+  }
+
+  private Path mountAndCompare(String name, String... more) throws IOException {
+    Path root = Files.createDirectory(work.resolve(name));
+    List<String> options =
+        line(
+            "mount_wait=120",
+            "cache_dir=" + work.resolve("cache"),
+            "log_file=" + work.resolve(name + ".log"),
+            hasTokens ? List.of("token_file=" + ROOT.resolve(name + ".token")) : List.of(),
+            List.of(more));
+    Shell.run(Checkout.MOUNT, META + "/" + name, root, "-o", String.join(",", options)).ok();
+    String compare = ". \"$0\" && list \"$1\" | diff -a \"$2\" -";
+    Path expected = ROOT.resolve(name + ".list");
+    Shell.run("bash", "-c", compare, SAMPLES.resolve("sample.sh"), root, expected).ok();
+    return root;
+  }
+
+  private String asAdmin(String... command) {
+    List<?> token = hasTokens ? List.of("--token-file", ROOT.resolve("admin.token")) : List.of();
+    return curvefs(line(List.of(command), "--meta", META, token).toArray()).ok().out();
   }
 }
