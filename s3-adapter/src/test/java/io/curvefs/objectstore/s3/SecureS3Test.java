@@ -12,12 +12,9 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.TlsProxy;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
 import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -28,9 +25,6 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.atomic.AtomicInteger;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -46,11 +40,9 @@ class SecureS3Test {
   private static final char[] PASSWORD = "changeit".toCharArray();
   private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "secret");
 
-  private final ExecutorService threads = Executors.newCachedThreadPool();
-  private final AtomicInteger connections = new AtomicInteger();
   private SSLContext before;
   private EmbeddedS3Server server;
-  private ServerSocket front;
+  private TlsProxy front;
   private String certificate;
 
   /** Independent of the CA bundle that this host may have. */
@@ -68,11 +60,7 @@ class SecureS3Test {
     SSLContext context = context(keys);
     before = SSLContext.getDefault();
     SSLContext.setDefault(context);
-    front =
-        context
-            .getServerSocketFactory()
-            .createServerSocket(0, 50, InetAddress.getLoopbackAddress());
-    threads.execute(this::accept);
+    front = new TlsProxy(context, URI.create(server.endpoint()).getPort());
     // The first TLS request loads many classes, so it runs before connections are counted.
     try (S3ObjectStore store = open("localhost")) {
       store.putAndWait("first", List.of(ByteBuffer.allocateDirect(1)));
@@ -84,7 +72,6 @@ class SecureS3Test {
     SSLContext.setDefault(before);
     front.close();
     server.close();
-    threads.shutdownNow();
   }
 
   private static KeyStore keys(Path file) throws Exception {
@@ -131,45 +118,19 @@ class SecureS3Test {
     return context;
   }
 
-  private void accept() {
-    while (!front.isClosed()) {
-      try {
-        Socket client = front.accept();
-        connections.incrementAndGet();
-        URI behind = URI.create(server.endpoint());
-        Socket plain = new Socket(behind.getHost(), behind.getPort());
-        threads.execute(() -> pump(client, plain));
-        threads.execute(() -> pump(plain, client));
-      } catch (IOException e) {
-        return;
-      }
-    }
-  }
-
-  private static void pump(Socket from, Socket to) {
-    try (from;
-        to) {
-      InputStream in = from.getInputStream();
-      OutputStream out = to.getOutputStream();
-      in.transferTo(out);
-    } catch (IOException e) {
-      // The other direction has ended.
-    }
-  }
-
   private S3ObjectStore open(String host) {
     return open(host, noBundle, S3ConnectionLimits.DEFAULTS);
   }
 
   private S3ObjectStore open(String host, CaBundle trusted, S3ConnectionLimits limits) {
     S3Location location =
-        new S3Location("bucket", "https://" + host + ":" + front.getLocalPort(), "r1", KEYS);
+        new S3Location("bucket", "https://" + host + ":" + front.port(), "r1", KEYS);
     return new S3ObjectStore(() -> location, trusted, limits, new ObjectStoreMetrics());
   }
 
   @Test
   void objects_of_any_size_go_and_come_on_one_connection() throws Exception {
-    int first = connections.get();
+    int first = front.connections();
     try (S3ObjectStore store = open("localhost")) {
       for (int length : new int[] {1, 65_536, 112 << 10, 4 << 20}) {
         byte[] content = new byte[length];
@@ -185,7 +146,7 @@ class SecureS3Test {
       }
       assertThat(store.metrics().snapshot().retries()).isZero();
     }
-    assertThat(connections.get() - first).isEqualTo(1);
+    assertThat(front.connections() - first).isEqualTo(1);
   }
 
   @Test
