@@ -19,13 +19,15 @@ begin_build() {
 
 # Classes as the JVM keeps them in memory: a process starts in half the time. It does without where this fails.
 archive_classes() {
-  local java archive
+  local java archive flags
   java=$(find_java) || return 0
   archive=$(class_archive "$java" "$PWD/$build")
-  gunzip -c libexec/classes.gz > "$build/classes/list"
-  "$java" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive" \
-    -XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED \
-    -cp "$PWD/$build/*" > "$build/classes/log" 2>&1 \
+  flags=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED -cp "$PWD/$build/*")
+  cat libexec/classes.txt > "$build/classes/list"
+  {
+    "$java" "${flags[@]}" io.curvefs.cli.classlist.ClassListGenerator "$build/classes/list" "$build"/curvefs-*.jar \
+      && "$java" "${flags[@]}" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive"
+  } > "$build/classes/log" 2>&1 \
     || { rm -f "$archive"; echo "cannot create the class data archive (see $PWD/$build/classes/log): everything works, but starts more slowly" >&2; }
   rm "$build/classes/list"
 }

@@ -20,7 +20,7 @@ class PackageTest {
       mkdir -p 'a b'/{bin,libexec} && cd 'a b'
       cp "$checkout"/bin/{curvefs,mount.curvefs} "$checkout"/packaging/bin/* bin
       cp "$checkout"/libexec/{*.sh,*.json,supervise-mount} libexec
-      echo java/lang/Object | gzip > libexec/classes.gz
+      echo java/lang/Object > libexec/classes.txt
       jars=$CURVEFS_LIB
       unset CURVEFS_LIB
       """;
