@@ -325,8 +325,7 @@ abstract class BlockCacheContract {
 
   @Test
   void a_reader_keeps_its_content_when_the_cache_is_closed() throws IOException {
-    readWhole(cache, BLOCK);
-    PagedBytes content = cache.borrow(BLOCK, 0, BLOCK.length()).content();
+    PagedBytes content = cache.read(BLOCK);
     cache.close();
     assertAndRelease(content, BLOCK);
   }
