@@ -77,7 +77,7 @@
 
     <!-- Most tests end before the second compiler would have paid. -->
     <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</test.jvm.args>
-    <!-- Test classes that run at a time, each in a JVM of its own. -->
+    <!-- The number of test JVMs of a module. Each runs one class at a time. -->
     <test.forks>2</test.forks>
     <excluded.test.groups>long</excluded.test.groups>
     <included.test.groups></included.test.groups>
@@ -256,6 +256,7 @@
           </environmentVariables>
           <forkCount>${test.forks}</forkCount>
           <trimStackTrace>false</trimStackTrace>
+          <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <groups>${included.test.groups}</groups>
           <excludedGroups>${excluded.test.groups}</excludedGroups>
           <forkedProcessExitTimeoutInSeconds>60</forkedProcessExitTimeoutInSeconds>

@@ -20,13 +20,16 @@
     <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit-junit5</artifactId></dependency>
   </dependencies>
   <profiles>
-    <!-- Runs the tests of fuse-client and command too, in the same JVMs: both wait a lot, and fill each other's gaps. -->
+    <!-- Runs the tests of metaserver, fuse-client and command too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
     <profile>
       <id>together</id>
       <dependencies>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency>
           <groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>
         </dependency>
       </dependencies>
       <build>
@@ -37,6 +40,7 @@
               <dependenciesToScan>
                 <dependency>io.curvefs:curvefs-fuse-client:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-command:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-metaserver:test-jar:*</dependency>
               </dependenciesToScan>
             </configuration>
           </plugin>

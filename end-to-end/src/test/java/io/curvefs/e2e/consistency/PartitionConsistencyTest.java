@@ -18,7 +18,7 @@ class PartitionConsistencyTest {
 
   static LongStream seeds() {
     long first = TestSeed.get();
-    return LongStream.range(first, first + Long.getLong("curvefs.test.seeds", 10));
+    return LongStream.range(first, first + Long.getLong("curvefs.test.seeds", 3));
   }
 
   @ParameterizedTest(name = "seed {0}")

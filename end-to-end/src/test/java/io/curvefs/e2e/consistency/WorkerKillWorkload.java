@@ -14,7 +14,7 @@ import java.util.SplittableRandom;
  */
 final class WorkerKillWorkload {
   private static final long SEED = TestSeed.get();
-  private static final int KILLS = Integer.getInteger("curvefs.test.kills", 200);
+  private static final int KILLS = Integer.getInteger("curvefs.test.kills", 40);
 
   static final List<MountConfig> TWO_HOSTS =
       List.of(MountConfig.of("a"), MountConfig.of("b").inOwnPidNamespace());

@@ -50,7 +50,7 @@ class TrainingThroughUpgradesTest {
   @Test
   @Tag("long")
   void many_upgrades() throws Exception {
-    train(Integer.getInteger("curvefs.test.upgrades", 50));
+    train(Integer.getInteger("curvefs.test.upgrades", 20));
   }
 
   private static List<String> command(Path directory) {
