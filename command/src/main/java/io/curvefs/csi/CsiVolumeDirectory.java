@@ -3,11 +3,11 @@ package io.curvefs.csi;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.paths.DirectoryPathResolver;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.tree.RemoveJob;
-import io.curvefs.client.tree.TreeCaller;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
@@ -165,7 +165,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
       InodeId parent = new InodeId(namespace.attributes(directory).parent());
       RemoveTree tree = RemoveTree.newBuilder().setName(name()).build();
       try {
-        new TreeJobContext(TreeCaller.ROOT, parent, REMOVAL_THREADS)
+        new TreeJobContext(JobCaller.ROOT, parent, REMOVAL_THREADS)
             .run(new RemoveJob(namespace, tree, (from, removed) -> {}));
       } catch (TreeJobException e) {
         throw new ErrorCodeException(

@@ -262,7 +262,7 @@ class ArchitectureTest {
   static final ArchRule warmupDoesNotDependOnFuseOrCommands =
       noClasses()
           .that()
-          .resideInAPackage("io.curvefs.client.warmup..")
+          .resideInAnyPackage("io.curvefs.client.warmup..", "io.curvefs.client.job..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(

@@ -71,12 +71,12 @@ final class HandoverReceiver {
   private static byte[] authenticate(MountControlClient mount, String token, String secret)
       throws IOException {
     try {
-      return mount.attribute(MountControlHandler.HANDOVER + token);
+      return mount.channel.get(MountControlHandler.HANDOVER + token);
     } catch (MountControlClient.AttributeException e) {
       if (e.errno != Errno.EACCES) {
         throw e;
       }
-      return mount.attribute(MountControlHandler.HANDOVER + token + "." + secret);
+      return mount.channel.get(MountControlHandler.HANDOVER + token + "." + secret);
     }
   }
 

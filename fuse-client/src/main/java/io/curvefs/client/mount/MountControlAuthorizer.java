@@ -1,22 +1,26 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Set;
 
 /**
- * Authorizes control commands to a mount and access to the file names in its warmup jobs. Allows
- * root, the user who mounted, and users with write access to the mount's root directory.
+ * Decides who may use each control attribute of a mount, beyond the kernel's check of the inode.
+ * {@link WorkerSuccession} authorizes a handover itself.
  */
 final class MountControlAuthorizer {
-  private static final int OWNER_WRITES = 0200;
-  private static final int GROUP_WRITES = 0020;
-  private static final int OTHERS_WRITE = 0002;
-  private static final int ALL_WRITE = OWNER_WRITES | GROUP_WRITES | OTHERS_WRITE;
+  /** The error of a tree request whose caller is unknown. No such request has it otherwise. */
+  static final ErrorCode UNKNOWN_CALLER = ErrorCode.ENXIO;
+
+  private static final int ALL_WRITE = 0222;
 
   private final int mountUid;
   private final RootAttributeSource root;
@@ -42,10 +46,24 @@ final class MountControlAuthorizer {
         (int) Files.getAttribute(Path.of("/proc/self"), "unix:uid"), root);
   }
 
+  /** Checks that the caller may get or set an attribute. */
+  void check(CallerCredentials caller, String name, boolean sets) throws ErrorCodeException {
+    if (TreeJobs.serves(name, sets)) {
+      // A tree job acts with its caller's permissions, and belongs to that user.
+      if (!caller.isKnown() && (sets || !name.startsWith(TreeJobs.LOCATIONS))) {
+        throw new ErrorCodeException(UNKNOWN_CALLER);
+      }
+    } else if (sets
+        || name.startsWith(MountControlHandler.DROP_CACHES_VIA_GET)
+        || WarmupProtocol.isPrivileged(name)) {
+      require(caller);
+    }
+  }
+
   /**
-   * Checks that the caller is authorized.
+   * Admits root, the user who mounted, and users with write access to the mount's root directory.
    *
-   * @throws ErrorCodeException EACCES if it is not
+   * @throws ErrorCodeException EACCES for other callers
    */
   void require(CallerCredentials caller) throws ErrorCodeException {
     if (caller.uid() != 0 && caller.uid() != mountUid && !mayWrite(caller, root.attributes())) {
@@ -57,23 +75,16 @@ final class MountControlAuthorizer {
   }
 
   /**
-   * Checks write permission as the kernel does: the first matching class (owner, group, others)
-   * decides. On a sticky directory only the owner qualifies, because other users may manage only
-   * their own entries. An unknown caller may be in any class.
+   * Checks write permission by the mode alone. On a sticky directory only the owner qualifies,
+   * because other users may manage only their own entries. An unknown caller may be any user.
    */
   private static boolean mayWrite(CallerCredentials caller, Attributes directory) {
     if (!caller.isKnown()) {
       return !directory.isSticky() && (directory.mode() & ALL_WRITE) == ALL_WRITE;
     }
-    if (caller.uid() == directory.uid()) {
-      return (directory.mode() & OWNER_WRITES) != 0;
-    }
-    if (directory.isSticky()) {
-      return false;
-    }
-    if (caller.isInGroup(directory.gid())) {
-      return (directory.mode() & GROUP_WRITES) != 0;
-    }
-    return (directory.mode() & OTHERS_WRITE) != 0;
+    Set<Integer> groups = caller.isInGroup(directory.gid()) ? Set.of(directory.gid()) : Set.of();
+    JobCaller user = new JobCaller(caller.uid(), caller.gid(), groups, 0, false);
+    return user.may(directory, JobCaller.WRITE)
+        && (!directory.isSticky() || user.owns(directory.uid()));
   }
 }

@@ -1,13 +1,10 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.MountTable.MountEntry;
-import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
-import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -18,23 +15,20 @@ import java.util.TreeMap;
  * root.
  */
 public final class MountControlClient {
-  static final int VALUE_BYTES_MAX = 64 << 10;
-
   /**
    * ENOTCONN: the only error that means the mount process is dead. Any other error comes from a
    * live process.
    */
   static final int NOT_CONNECTED = 107;
 
-  /** O_PATH and O_CLOEXEC. */
-  static final int PATH_ONLY_FLAGS = 0x280000;
-
-  private static final LibC LIBC = LibC.INSTANCE;
+  /** Leads to the root. A request that the mount rejects throws {@link AttributeException}. */
+  final ControlChannel channel;
 
   private final Path root;
   private final String source;
 
   private MountControlClient(Path root, String source) {
+    this.channel = new ControlChannel(root, this::failure);
     this.root = root;
     this.source = source;
   }
@@ -71,12 +65,12 @@ public final class MountControlClient {
    * mount does not end until this is closed.
    */
   public static final class MountReference implements AutoCloseable {
-    private final int descriptor;
+    private final ControlChannel.Descriptor descriptor;
     private final MountControlClient mount;
 
-    private MountReference(int descriptor, String source) {
+    private MountReference(ControlChannel.Descriptor descriptor, String source) {
       this.descriptor = descriptor;
-      this.mount = new MountControlClient(Path.of("/proc/self/fd/" + descriptor), source);
+      this.mount = new MountControlClient(descriptor.path(), source);
     }
 
     /**
@@ -91,17 +85,13 @@ public final class MountControlClient {
 
     @Override
     public void close() {
-      LIBC.close(descriptor);
+      descriptor.close();
     }
   }
 
   /** Opens a reference that keeps the mount alive. */
   public MountReference hold() throws IOException {
-    int descriptor = LIBC.open(FileNameCodec.cString(root), PATH_ONLY_FLAGS, 0);
-    if (descriptor < 0) {
-      throw lastError();
-    }
-    return new MountReference(descriptor, source);
+    return new MountReference(channel.open(), source);
   }
 
   /**
@@ -169,7 +159,7 @@ public final class MountControlClient {
 
   /** Makes the mount leave its backlog in the journal at unmount. */
   public void leaveBacklog() throws IOException {
-    setAttribute(
+    channel.set(
         MountControlHandler.WRITEBACK, MountControlHandler.LEAVE.getBytes(StandardCharsets.UTF_8));
   }
 
@@ -187,18 +177,15 @@ public final class MountControlClient {
   }
 
   private void drop(String what) throws IOException {
-    try {
-      setAttribute(MountControlHandler.DROP_CACHES, what.getBytes(StandardCharsets.UTF_8));
-    } catch (AttributeException e) {
-      if (e.errno != Errno.EROFS) { // the kernel rejects every setxattr on a read-only mount
-        throw e;
-      }
-      attribute(MountControlHandler.DROP_CACHES_VIA_GET + what);
+    byte[] value = what.getBytes(StandardCharsets.UTF_8);
+    // the kernel rejects every setxattr on a read-only mount
+    if (!channel.set(MountControlHandler.DROP_CACHES, value, Errno.EROFS)) {
+      channel.get(MountControlHandler.DROP_CACHES_VIA_GET + what);
     }
   }
 
-  private String get(String name) throws IOException {
-    return new String(attribute(name), StandardCharsets.UTF_8);
+  String get(String name) throws IOException {
+    return new String(channel.get(name), StandardCharsets.UTF_8);
   }
 
   /** Thrown when the mount rejects an attribute request or does not respond. */
@@ -212,33 +199,7 @@ public final class MountControlClient {
     }
   }
 
-  /**
-   * Reads an extended attribute of the root.
-   *
-   * @throws AttributeException with the errno
-   */
-  byte[] attribute(String name) throws IOException {
-    byte[] value = new byte[VALUE_BYTES_MAX];
-    long length = LIBC.getxattr(FileNameCodec.cString(root), name, value, value.length);
-    if (length < 0) {
-      throw lastError();
-    }
-    return Arrays.copyOf(value, (int) length);
-  }
-
-  /**
-   * Sets an attribute of the root.
-   *
-   * @throws AttributeException with the errno
-   */
-  void setAttribute(String name, byte[] value) throws IOException {
-    if (LIBC.setxattr(FileNameCodec.cString(root), name, value, value.length, 0) != 0) {
-      throw lastError();
-    }
-  }
-
-  private IOException lastError() {
-    int errno = Errno.last();
+  IOException failure(int errno) {
     if (errno == NOT_CONNECTED) {
       return new DeadMountException(root);
     }

@@ -5,9 +5,6 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.warmup.WarmupProtocol;
-import io.curvefs.client.warmup.WarmupXattrs;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -45,15 +42,13 @@ final class MountControlHandler implements ControlXattrs {
   /** Reports why warmup is currently unavailable; empty if it is available. */
   static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
 
-  /** The error of a tree request whose caller is unknown. No such request has it otherwise. */
-  static final ErrorCode UNKNOWN_CALLER = ErrorCode.ENXIO;
-
   private final String bucket;
   private final String accessLog;
 
   private final MeterRegistry registry;
   private final UploadBacklog backlog;
-  private final MountWarmupController warmup;
+  private final MountControlAuthorizer authorizer;
+  private final ControlXattrs warmup;
   private final ControlXattrs trees;
   private final CacheDropper dropper;
   private final Runnable leaveBacklog;
@@ -86,7 +81,8 @@ final class MountControlHandler implements ControlXattrs {
       String accessLog,
       MeterRegistry registry,
       UploadBacklog backlog,
-      MountWarmupController warmup,
+      MountControlAuthorizer authorizer,
+      ControlXattrs warmup,
       ControlXattrs trees,
       CacheDropper dropper,
       Runnable leaveBacklog,
@@ -96,6 +92,7 @@ final class MountControlHandler implements ControlXattrs {
     this.accessLog = accessLog;
     this.registry = registry;
     this.backlog = backlog;
+    this.authorizer = authorizer;
     this.warmup = warmup;
     this.trees = trees;
     this.dropper = dropper;
@@ -105,10 +102,8 @@ final class MountControlHandler implements ControlXattrs {
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
-    if (name.startsWith(TREE_PREFIX) || name.equals(TREE_ADMIN_TICKET)) {
-      if (!name.startsWith(TreeJobs.LOCATIONS)) {
-        requireKnown(caller);
-      }
+    authorizer.check(caller, name, false);
+    if (TreeJobs.serves(name, false)) {
       return trees.get(caller, inode, name);
     }
     if (name.startsWith(HANDOVER)) {
@@ -116,23 +111,11 @@ final class MountControlHandler implements ControlXattrs {
       return ByteString.EMPTY;
     }
     if (name.startsWith(DROP_CACHES_VIA_GET)) {
-      warmup.rights().require(caller); // the kernel checks only read permission
       drop(name.substring(DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;
     }
     if (name.startsWith(WarmupProtocol.PREFIX)) {
-      return switch (name) {
-        case WarmupXattrs.OP -> warmup.curveFs().get(inode);
-        case WarmupXattrs.LIST -> warmup.curveFs().list();
-        case PROBLEM -> ByteString.copyFromUtf8(warmup.unavailableReason());
-        default -> {
-          String command = name.substring(WarmupProtocol.PREFIX.length());
-          if (WarmupProtocol.isPrivileged(command)) {
-            warmup.rights().require(caller); // the kernel checks only read permission
-          }
-          yield warmup.attributes().get(command);
-        }
-      };
+      return warmup.get(caller, inode, name);
     }
     return switch (name) {
       case PID -> ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
@@ -155,31 +138,18 @@ final class MountControlHandler implements ControlXattrs {
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws IOException {
-    if (name.startsWith(TREE_PREFIX)) {
-      requireKnown(caller);
+    authorizer.check(caller, name, true);
+    if (TreeJobs.serves(name, true)) {
       return trees.set(caller, inode, name, value);
     }
-    // the kernel checks only this inode's permissions, which is not enough
-    warmup.rights().require(caller);
-    if (name.equals(WarmupXattrs.OP)) {
-      warmup.curveFs().set(inode, value);
-      return true;
-    }
     if (name.startsWith(WarmupProtocol.PREFIX)) {
-      return warmup.attributes().set(name.substring(WarmupProtocol.PREFIX.length()), value);
+      return warmup.set(caller, inode, name, value);
     }
     if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE)) {
       leaveBacklog.run();
       return true;
     }
     return name.equals(DROP_CACHES) && drop(value.toStringUtf8());
-  }
-
-  /** A tree job acts with its caller's permissions, and belongs to that user. */
-  private static void requireKnown(CallerCredentials caller) throws ErrorCodeException {
-    if (!caller.isKnown()) {
-      throw new ErrorCodeException(UNKNOWN_CALLER);
-    }
   }
 
   private boolean drop(String what) throws IOException {

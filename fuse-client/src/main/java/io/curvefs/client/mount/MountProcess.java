@@ -200,6 +200,7 @@ public final class MountProcess implements AutoCloseable {
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
               data.backlog(),
+              MountControlAuthorizer.ofThisProcess(() -> namespace.attributes(root)),
               warmup,
               trees,
               this::drop,

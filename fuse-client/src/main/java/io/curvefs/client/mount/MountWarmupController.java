@@ -11,9 +11,12 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
+import io.curvefs.client.warmup.MountWarmupNamespace;
 import io.curvefs.client.warmup.WarmupControlHandler;
 import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -24,6 +27,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.InstantSource;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -35,7 +39,7 @@ import org.slf4j.LoggerFactory;
  * Manages the warmup jobs of a mount. If the job store cannot be opened the mount still works, but
  * warmup requests fail until it can be. Thread-safe.
  */
-final class MountWarmupController implements OpenListener, AutoCloseable {
+final class MountWarmupController implements ControlXattrs, OpenListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountWarmupController.class);
   private static final String NOTHING_TO_WARM =
       "its files are on volumes, which mounts read directly: there is no cache to warm";
@@ -51,8 +55,6 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
   private final boolean readOnly;
   private final long transferBytes;
   private final MeterRegistry registry;
-
-  private final MountControlAuthorizer rights;
 
   private volatile @Nullable ActiveWarmup open;
 
@@ -76,9 +78,7 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
       Path mountPoint,
       MountOptions options,
       long transferBytes,
-      MeterRegistry registry)
-      throws IOException {
-    this.rights = MountControlAuthorizer.ofThisProcess(() -> namespace.attributes(root));
+      MeterRegistry registry) {
     this.namespace = namespace;
     this.data = path.fileIoProvider();
     this.tiers = path.tiers();
@@ -126,17 +126,13 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
   }
 
   /** Returns a one-line reason why warmup is unavailable, or an empty string if it is available. */
-  String unavailableReason() {
+  private String unavailableReason() {
     try {
       open();
       return "";
     } catch (IOException e) {
       return String.valueOf(e.getMessage());
     }
-  }
-
-  MountControlAuthorizer rights() {
-    return rights;
   }
 
   private ActiveWarmup open() throws IOException {
@@ -169,8 +165,15 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
 
   private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
     WarmupJobScheduler jobs =
-        WarmupJobScheduler.open(
-            namespace, root, mountPoint, filled, directory, transferBytes, registry);
+        new WarmupJobScheduler(
+            new MountWarmupNamespace(namespace, root),
+            ByteString.copyFromUtf8(mountPoint.toString()),
+            filled,
+            directory,
+            transferBytes,
+            registry,
+            InstantSource.system(),
+            System::nanoTime);
     ActiveWarmup opened =
         new ActiveWarmup(
             jobs,
@@ -186,12 +189,25 @@ final class MountWarmupController implements OpenListener, AutoCloseable {
     throw new IOException("the mount has shut down");
   }
 
-  WarmupControlHandler attributes() throws IOException {
-    return open().attributes;
+  @Override
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws IOException {
+    return switch (name) {
+      case WarmupXattrs.OP -> open().curveFs.get(inode);
+      case WarmupXattrs.LIST -> open().curveFs.list();
+      case MountControlHandler.PROBLEM -> ByteString.copyFromUtf8(unavailableReason());
+      default -> open().attributes.get(name.substring(WarmupProtocol.PREFIX.length()));
+    };
   }
 
-  WarmupXattrs curveFs() throws IOException {
-    return open().curveFs;
+  @Override
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException {
+    if (name.equals(WarmupXattrs.OP)) {
+      open().curveFs.set(inode, value);
+      return true;
+    }
+    return open().attributes.set(name.substring(WarmupProtocol.PREFIX.length()), value);
   }
 
   @Override

@@ -1,6 +1,5 @@
 package io.curvefs.client.mount;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
@@ -9,7 +8,6 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.libc.Errno;
-import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -25,29 +23,26 @@ import org.jspecify.annotations.Nullable;
  * polls, and any thread may cancel.
  */
 public final class TreeJobHandle implements AutoCloseable {
-  private static final int VALUE_BYTES_MAX = MountControlClient.VALUE_BYTES_MAX;
+  private static final int VALUE_BYTES_MAX = ControlChannel.VALUE_BYTES_MAX;
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
   private static final long STOP_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
 
   private static final int CONNECTION_ABORTED = 103;
-  private static final LibC LIBC = LibC.INSTANCE;
 
-  private final Path directory;
-  private final int descriptor;
-
-  /** Leads to the directory even after it is renamed or removed. */
-  private final byte[] reference;
-
+  private final ControlChannel.Descriptor descriptor;
+  private final ControlChannel channel;
   private final String id;
-  private final byte[] statusBuffer = new byte[VALUE_BYTES_MAX];
   private volatile boolean done;
 
-  private TreeJobHandle(Path directory, int descriptor, String id) {
+  private TreeJobHandle(ControlChannel directory, String id) throws IOException {
     this.id = id;
-    this.directory = directory;
-    this.descriptor = descriptor;
-    this.reference = FileNameCodec.bytes("/proc/self/fd/" + descriptor + "\0");
+    this.descriptor = directory.open();
+    this.channel = new ControlChannel(descriptor.path(), directory.failure());
+  }
+
+  private static ControlChannel channel(Path path) {
+    return new ControlChannel(path, errno -> failure(path, errno));
   }
 
   /**
@@ -58,16 +53,12 @@ public final class TreeJobHandle implements AutoCloseable {
   public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
     String adminTicket = ticket(directory, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    int descriptor =
-        LIBC.open(FileNameCodec.cString(directory), MountControlClient.PATH_ONLY_FLAGS, 0);
-    if (descriptor < 0) {
-      throw failure(directory, Errno.last());
-    }
-    TreeJobHandle job = new TreeJobHandle(directory, descriptor, id);
-    int errno = job.set(TreeJobs.START, request.toByteArray());
-    if (errno != 0) {
-      LIBC.close(descriptor);
-      throw failure(directory, errno);
+    TreeJobHandle job = new TreeJobHandle(channel(directory), id);
+    try {
+      job.channel.set(TreeJobs.START + id, request.toByteArray());
+    } catch (IOException e) {
+      job.descriptor.close();
+      throw e;
     }
     return job;
   }
@@ -82,18 +73,9 @@ public final class TreeJobHandle implements AutoCloseable {
   }
 
   private static @Nullable String ticket(Path path, String attribute) throws IOException {
-    byte[] value = new byte[256];
-    long length = LIBC.getxattr(FileNameCodec.cString(path), attribute, value, value.length);
-    if (length < 0) {
-      int errno = Errno.last();
-      if (errno == Errno.EOPNOTSUPP
-          || errno == Errno.ENODATA
-          || errno == MountControlHandler.UNKNOWN_CALLER.code()) {
-        return null;
-      }
-      throw failure(path, errno);
-    }
-    return new String(value, 0, (int) length, StandardCharsets.UTF_8);
+    int unknownCaller = MountControlAuthorizer.UNKNOWN_CALLER.code();
+    byte[] value = channel(path).find(attribute, Errno.EOPNOTSUPP, Errno.ENODATA, unknownCaller);
+    return value == null ? null : new String(value, StandardCharsets.UTF_8);
   }
 
   /**
@@ -103,14 +85,7 @@ public final class TreeJobHandle implements AutoCloseable {
   public static FileSystem locations(Path path, String bucket, String prefix) throws IOException {
     // An attribute's name has at most 255 bytes.
     String target = (bucket + "/" + prefix).replaceFirst("(?s)([ -~]{0,200}).*", "$1");
-    byte[] value = new byte[VALUE_BYTES_MAX];
-    long length =
-        LIBC.getxattr(
-            FileNameCodec.cString(path), TreeJobs.LOCATIONS + target, value, value.length);
-    if (length < 0) {
-      throw failure(path, Errno.last());
-    }
-    return FileSystem.parser().parseFrom(value, 0, (int) length);
+    return FileSystem.parseFrom(channel(path).get(TreeJobs.LOCATIONS + target));
   }
 
   /**
@@ -129,38 +104,32 @@ public final class TreeJobHandle implements AutoCloseable {
   }
 
   private void sendMessage(byte[] message) throws IOException {
-    int errno;
-    while ((errno = set(TreeJobs.INPUT, message)) == Errno.EBUSY) {
+    while (!channel.set(TreeJobs.INPUT + id, message, Errno.EBUSY)) {
       LockSupport.parkNanos(RETRY_NANOS);
-    }
-    if (errno != 0) {
-      throw failure(directory, errno);
     }
   }
 
   /** Returns the job's progress. Must be called every few seconds, until the job is done. */
   public TreeStatus poll() throws IOException {
-    long length = LIBC.getxattr(reference, TreeJobs.STATUS + id, statusBuffer, VALUE_BYTES_MAX);
-    if (length < 0) {
+    try {
+      TreeStatus status = TreeStatus.parseFrom(channel.get(TreeJobs.STATUS + id));
+      done = status.getDone();
+      return status;
+    } catch (IOException e) {
       done = true;
-      throw failure(directory, Errno.last());
+      throw e;
     }
-    TreeStatus status = TreeStatus.parser().parseFrom(statusBuffer, 0, (int) length);
-    done = status.getDone();
-    return status;
   }
 
   /** Asks the job to stop after the batches that are in flight. */
   public void cancel() {
     if (!done) {
-      set(TreeJobs.CANCEL, new byte[0]); // on failure, the job or the mount has already ended
+      try {
+        channel.set(TreeJobs.CANCEL + id, new byte[0]);
+      } catch (IOException ignored) {
+        // the job or the mount has already ended
+      }
     }
-  }
-
-  /** Returns the errno, or 0. */
-  @CanIgnoreReturnValue
-  private int set(String verb, byte[] value) {
-    return LIBC.setxattr(reference, verb + id, value, value.length, 0) == 0 ? 0 : Errno.last();
   }
 
   /** Returns the reason of a problem, without its path. */
@@ -186,7 +155,7 @@ public final class TreeJobHandle implements AutoCloseable {
               + name
               + " has ended; if the mount was restarted, run the command again");
     }
-    if (errno == MountControlHandler.UNKNOWN_CALLER.code()) {
+    if (errno == MountControlAuthorizer.UNKNOWN_CALLER.code()) {
       return new IOException(
           "the mount of "
               + name
@@ -215,7 +184,7 @@ public final class TreeJobHandle implements AutoCloseable {
         LockSupport.parkNanos(STOP_POLL_NANOS);
       }
     } finally {
-      LIBC.close(descriptor);
+      descriptor.close();
     }
   }
 }

@@ -22,10 +22,12 @@ import org.jspecify.annotations.Nullable;
 public final class WarmupControlClient {
 
   private final MountControlClient mount;
+  private final ControlChannel channel;
   private boolean readOnly;
 
   public WarmupControlClient(MountControlClient mount) {
     this.mount = mount;
+    this.channel = new ControlChannel(mount.root(), this::failure);
   }
 
   public MountControlClient mount() {
@@ -70,7 +72,7 @@ public final class WarmupControlClient {
 
     private AddResponse response() throws IOException {
       return WarmupProtocol.parse(
-          get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token), AddResponse.class);
+          channel.get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token), AddResponse.class);
     }
 
     private void flush() throws IOException {
@@ -112,33 +114,17 @@ public final class WarmupControlClient {
     return new JobSubmission(request);
   }
 
-  private byte[] get(String name) throws IOException {
-    try {
-      return mount.attribute(name);
-    } catch (AttributeException e) {
-      throw withReason(e);
-    }
-  }
-
-  private void set(String name, byte[] value) throws IOException {
-    try {
-      mount.setAttribute(name, value);
-    } catch (AttributeException e) {
-      throw withReason(e);
-    }
-  }
-
   /**
    * Adds the mount's explanation to an EIO, with which all requests fail while warmup is
    * unavailable.
    */
-  private IOException withReason(AttributeException failure) {
-    if (failure.errno != ErrorCode.EIO.code()) {
+  private IOException failure(int errno) {
+    IOException failure = mount.failure(errno);
+    if (errno != ErrorCode.EIO.code()) {
       return failure;
     }
     try {
-      String problem =
-          new String(mount.attribute(MountControlHandler.PROBLEM), StandardCharsets.UTF_8);
+      String problem = mount.get(MountControlHandler.PROBLEM);
       return problem.isEmpty()
           ? failure
           : new IOException("the mount at " + mount.root() + ": " + problem, failure);
@@ -153,19 +139,11 @@ public final class WarmupControlClient {
    */
   private boolean sendCommand(String verb, byte[] value) throws IOException {
     if (readOnly) {
-      get(WarmupProtocol.readOnlyCommandName(verb, value));
+      channel.get(WarmupProtocol.readOnlyCommandName(verb, value));
       return true;
     }
-    try {
-      set(WarmupProtocol.PREFIX + verb, value);
-      return true;
-    } catch (AttributeException e) {
-      if (e.errno != Errno.EROFS) {
-        throw e;
-      }
-      readOnly = true;
-      return false;
-    }
+    readOnly = !channel.set(WarmupProtocol.PREFIX + verb, value, Errno.EROFS);
+    return !readOnly;
   }
 
   /** Returns the mount's jobs, oldest first. */
@@ -181,14 +159,7 @@ public final class WarmupControlClient {
   }
 
   private byte @Nullable [] find(String name) throws IOException {
-    try {
-      return get(WarmupProtocol.PREFIX + name);
-    } catch (AttributeException e) {
-      if (e.errno == Errno.ENODATA) {
-        return null;
-      }
-      throw e;
-    }
+    return channel.find(WarmupProtocol.PREFIX + name, Errno.ENODATA);
   }
 
   /** Cancels a job. Returns false if it does not exist. */
@@ -215,6 +186,7 @@ public final class WarmupControlClient {
   }
 
   private ResultPage records(String what, int id, long offset) throws IOException {
-    return WarmupProtocol.parseRecords(get(WarmupProtocol.PREFIX + what + id + "." + offset));
+    return WarmupProtocol.parseRecords(
+        channel.get(WarmupProtocol.PREFIX + what + id + "." + offset));
   }
 }

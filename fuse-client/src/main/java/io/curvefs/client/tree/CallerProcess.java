@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.text.ProcFiles;
 import io.curvefs.client.vfs.ControlXattrs;
 import java.nio.file.Path;
@@ -14,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param handle null if the process is not visible to the mount
  */
-record CallerProcess(TreeCaller credentials, @Nullable ProcessHandle handle) {
+record CallerProcess(JobCaller credentials, @Nullable ProcessHandle handle) {
   /** The position of the file system uid in the "Uid" line; see proc(5). */
   private static final int FSUID = 3;
 
@@ -31,7 +32,7 @@ record CallerProcess(TreeCaller credentials, @Nullable ProcessHandle handle) {
       // Another pid namespace: uid 0 proves nothing, as a container may have dropped all
       // capabilities.
       return new CallerProcess(
-          new TreeCaller(caller.uid(), caller.gid(), null, isAdmin ? -1 : 0, acls), null);
+          new JobCaller(caller.uid(), caller.gid(), null, isAdmin ? -1 : 0, acls), null);
     }
     Set<Integer> groups =
         ProcFiles.field(status, "Groups").stream()
@@ -44,7 +45,7 @@ record CallerProcess(TreeCaller credentials, @Nullable ProcessHandle handle) {
     long capabilities =
         sameUsers ? Long.parseUnsignedLong(ProcFiles.field(status, "CapEff").get(0), 16) : 0;
     return new CallerProcess(
-        new TreeCaller(caller.uid(), caller.gid(), groups, capabilities, acls),
+        new JobCaller(caller.uid(), caller.gid(), groups, capabilities, acls),
         ProcessHandle.of(Long.parseLong(ProcFiles.field(status, "Tgid").get(0))).orElse(null));
   }
 

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -67,7 +68,7 @@ final class CloneBatch {
   /**
    * Creates an empty batch.
    *
-   * @param defaultGroup see {@link TreeCaller#groupIn}
+   * @param defaultGroup see {@link JobCaller#groupIn}
    */
   CloneBatch(
       TreeServices mount,
@@ -154,7 +155,7 @@ final class CloneBatch {
 
   private boolean mayClone(Inode source) {
     return switch (source.getType()) {
-      case REGULAR -> job.caller().may(source, TreeCaller.READ);
+      case REGULAR -> job.caller().may(source, JobCaller.READ);
       case CHARACTER_DEVICE, BLOCK_DEVICE -> job.caller().mayMakeDevices();
       case SYMLINK, FIFO, SOCKET -> true;
       case DIRECTORY, FILE_TYPE_UNKNOWN, UNRECOGNIZED -> false;

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.NamespaceClient;
@@ -62,7 +63,7 @@ final class CloneJob implements TreeJob {
               + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
     }
     Attributes parent = namespace.freshAttributes(job.directory());
-    if (!job.caller().may(parent, TreeCaller.WRITE | TreeCaller.SEARCH)) {
+    if (!job.caller().may(parent, JobCaller.WRITE | JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
     int defaultGroup = job.caller().groupIn(parent);
@@ -173,7 +174,7 @@ final class CloneJob implements TreeJob {
           throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
         }
         new LargeInodeCloner(mount, job).copyXattrs(template, copy.id());
-        int access = TreeCaller.READ | (inode.getEntries() > 0 ? TreeCaller.SEARCH : 0);
+        int access = JobCaller.READ | (inode.getEntries() > 0 ? JobCaller.SEARCH : 0);
         if (!job.caller().may(inode, access)) {
           job.skip(path, ErrorCode.EACCES, "");
         } else if (inode.getEntries() > 0) {

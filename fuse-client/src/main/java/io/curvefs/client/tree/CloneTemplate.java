@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
@@ -28,10 +29,10 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
   /**
    * Builds the template.
    *
-   * @param defaultGroup see {@link TreeCaller#groupIn}
+   * @param defaultGroup see {@link JobCaller#groupIn}
    */
   static CloneTemplate of(
-      ByteString name, InodeContents source, TreeCaller caller, int defaultGroup) {
+      ByteString name, InodeContents source, JobCaller caller, int defaultGroup) {
     Inode original = source.getInode();
     Inode.Builder inode = CopyRules.copiedFields(original);
     boolean ownerLost = caller.restrict(inode, defaultGroup);
@@ -72,9 +73,9 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
     return new CloneTemplate(source, entry.build(), ownerLost, lost);
   }
 
-  static boolean mayCopy(TreeCaller caller, Inode original, ByteString xattr) {
+  static boolean mayCopy(JobCaller caller, Inode original, ByteString xattr) {
     return caller.mayAccessXattr(xattr)
-        && caller.may(original, TreeCaller.READ)
+        && caller.may(original, JobCaller.READ)
         && !xattr.equals(MARKER);
   }
 
@@ -95,7 +96,7 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
 
   /** Whether an existing inode is this copy. Reading it may have changed its access time. */
   boolean matches(InodeContents copy) {
-    NewEntry.Builder found = of(entry.getName(), copy, TreeCaller.ROOT, 0).entry.toBuilder();
+    NewEntry.Builder found = of(entry.getName(), copy, JobCaller.ROOT, 0).entry.toBuilder();
     found.getInodeBuilder().setAtime(entry.getInode().getAtime());
     return isComplete() && copy.getInode().getNlink() == 1 && found.build().equals(entry);
   }

@@ -2,6 +2,8 @@ package io.curvefs.client.tree;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.InodeBitmap;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.Vfs;
@@ -44,9 +46,9 @@ final class CopyContext {
   /** For the job's own thread only. */
   final TaskGroup workers;
 
-  private final TreeCaller caller;
+  private final JobCaller caller;
 
-  private final InodeBitmap copied = new InodeBitmap();
+  private final InodeBitmap copied = InodeBitmap.exact();
 
   CopyContext(TreeJobContext job, TreeServices mount) {
     this.job = job;
@@ -125,7 +127,7 @@ final class CopyContext {
 
   /** Looks up a name without following a symbolic link. Returns null if it does not exist. */
   @Nullable Attributes find(CopyDirectory parent, ByteString name) throws ErrorCodeException {
-    requireAccess(parent, TreeCaller.SEARCH);
+    requireAccess(parent, JobCaller.SEARCH);
     try {
       return vfs.attributes().get(namespace.child(parent.id, name));
     } catch (ErrorCodeException e) {
@@ -143,7 +145,7 @@ final class CopyContext {
    */
   void requireWritable(CopyDirectory parent, @Nullable Attributes replaced)
       throws ErrorCodeException {
-    requireAccess(parent, TreeCaller.WRITE | TreeCaller.SEARCH);
+    requireAccess(parent, JobCaller.WRITE | JobCaller.SEARCH);
     if (replaced == null) {
       return;
     }

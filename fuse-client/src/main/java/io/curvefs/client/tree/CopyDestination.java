@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.CallerIdentity;
@@ -118,7 +119,7 @@ final class CopyDestination {
   private Attributes make(CopyDirectory parent, ByteString name, @Nullable Inode source)
       throws IOException {
     copy.requireWritable(parent, null);
-    TreeCaller caller = copy.job.caller();
+    JobCaller caller = copy.job.caller();
     Inode inode =
         source != null
             ? ownership.ofNew(source, parent.attributes())

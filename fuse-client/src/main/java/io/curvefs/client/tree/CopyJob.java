@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -159,7 +160,7 @@ public final class CopyJob {
       copy.keep(existing, wanted);
       return true;
     }
-    if (entry.getSparse() || !job.caller().may(existing, TreeCaller.READ)) {
+    if (entry.getSparse() || !job.caller().may(existing, JobCaller.READ)) {
       return false;
     }
     job.count(COMPARED, 1);

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
@@ -85,7 +86,7 @@ final class ImportBatch {
     CopyDirectory directory;
     try {
       directory = directories.open(path);
-      if (directory != null && !job.caller().may(directory.attributes(), TreeCaller.SEARCH)) {
+      if (directory != null && !job.caller().may(directory.attributes(), JobCaller.SEARCH)) {
         throw new ErrorCodeException(ErrorCode.EACCES);
       }
     } catch (ErrorCodeException e) {
@@ -280,7 +281,7 @@ final class ImportBatch {
 
   /** Returns the permissions of the replaced file, or those that open(2) would give a new one. */
   private Inode.Builder permissions(Attributes parent, @Nullable Inode replaced) {
-    TreeCaller caller = job.caller();
+    JobCaller caller = job.caller();
     Inode.Builder inode = Inode.newBuilder().setType(FileType.REGULAR);
     if (replaced != null) {
       inode.setMode(replaced.getMode() & 0777).setUid(replaced.getUid()).setGid(replaced.getGid());

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
@@ -31,10 +32,10 @@ final class ImportContext {
   final CopyContext destination;
 
   /** The files and directories that the listing accounts for. */
-  final InodeBitmap listed = new InodeBitmap();
+  final InodeBitmap listed = InodeBitmap.exact();
 
   /** The inodes that a dry run would have removed by now. */
-  final InodeBitmap wouldRemove = new InodeBitmap();
+  final InodeBitmap wouldRemove = InodeBitmap.exact();
 
   ImportContext(TreeJobContext job, TreeServices mount, ImportTree request, ImportSource source) {
     this.job = job;

@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.vfs.CallerIdentity;
@@ -108,7 +109,7 @@ final class ImportDirectories {
 
   private CopyDirectory create(CopyDirectory parent, String path, ByteString name)
       throws IOException {
-    TreeCaller caller = context.job.caller();
+    JobCaller caller = context.job.caller();
     CallerIdentity owner =
         new CallerIdentity(caller.uid(), caller.gid(), context.request.getUmask() & 0777);
     try {

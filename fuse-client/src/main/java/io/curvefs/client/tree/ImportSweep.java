@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.error.ErrorCode;
@@ -90,7 +91,7 @@ final class ImportSweep {
       }
       return null;
     }
-    if (context.job.caller().may(page.getInodes(0), TreeCaller.READ | TreeCaller.SEARCH)) {
+    if (context.job.caller().may(page.getInodes(0), JobCaller.READ | JobCaller.SEARCH)) {
       return page;
     }
     if (context.listed.contains(id.value())) {

@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchRemover;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
@@ -73,7 +74,7 @@ public final class RemoveJob implements TreeJob {
     Directory parent =
         new Directory(null, ByteString.EMPTY, job.directory(), request.getMountPointsList());
     parent.inode = existing(job.directory());
-    if (!job.caller().may(parent.inode, TreeCaller.SEARCH)) {
+    if (!job.caller().may(parent.inode, JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
     NamedInode top = new NamedInode(name, existing(namespace.fetchChild(job.directory(), name)));
@@ -278,7 +279,7 @@ public final class RemoveJob implements TreeJob {
     }
     directory.inode = inode;
     if (reply.getEntriesCount() > 0
-        && !job.caller().may(inode, TreeCaller.READ | TreeCaller.SEARCH)) {
+        && !job.caller().may(inode, JobCaller.READ | JobCaller.SEARCH)) {
       directory.stays = true;
       keep(job, parent, directory.name, ErrorCode.EACCES, "no permission to list the directory");
       return null;
@@ -349,7 +350,7 @@ public final class RemoveJob implements TreeJob {
       return;
     }
     Inode inode = directory.inode;
-    if (!job.caller().may(inode, TreeCaller.WRITE | TreeCaller.SEARCH)) {
+    if (!job.caller().may(inode, JobCaller.WRITE | JobCaller.SEARCH)) {
       if (!directory.isDenialReported.getAndSet(true)) {
         keep(
             job,

@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -42,7 +43,7 @@ public final class TreeJobContext {
 
   private static final int PATH_BYTES_MAX = 4096;
 
-  private final TreeCaller caller;
+  private final JobCaller caller;
   private final InodeId directory;
   private final int workers;
   private final BooleanSupplier isAbandoned;
@@ -60,11 +61,11 @@ public final class TreeJobContext {
    *
    * @param threads the number of tasks that may run at once
    */
-  public TreeJobContext(TreeCaller caller, InodeId directory, int threads) {
+  public TreeJobContext(JobCaller caller, InodeId directory, int threads) {
     this(caller, directory, threads, () -> false);
   }
 
-  TreeJobContext(TreeCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
+  TreeJobContext(JobCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
     this.caller = caller;
     this.directory = directory;
     this.isAbandoned = isAbandoned;
@@ -105,7 +106,7 @@ public final class TreeJobContext {
     }
   }
 
-  public TreeCaller caller() {
+  public JobCaller caller() {
     return caller;
   }
 

@@ -4,6 +4,8 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.job.JobScheduler;
+import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.error.ErrorCode;
@@ -15,9 +17,7 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Map;
 import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
@@ -62,6 +62,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
   private static final String ADMIN_TICKET_PREFIX = "admin-";
   private static final int JOBS_MAX = 256;
+  private static final JobQueue QUEUE = new JobQueue(JOBS_MAX, TreeJobContext::newThread);
   private static final int TICKETS_MAX = 10_000;
 
   /** A job whose command has not been heard from for this long is cancelled. */
@@ -74,7 +75,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   private final boolean readOnly;
   private final boolean acls;
-  private final Map<String, RunningJob> jobs = new ConcurrentHashMap<>();
+  private final JobScheduler<String, RunningJob> jobs = new JobScheduler<>(RunningJob::run);
   private final Cache<String, InodeId> tickets =
       Caffeine.newBuilder().maximumSize(TICKETS_MAX).expireAfterWrite(POLL_TIMEOUT).build();
   private volatile @Nullable TreeServices services;
@@ -82,7 +83,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private static final class RunningJob {
     final CallerProcess caller;
     final TreeJobContext context;
-    final Thread thread;
+    private final TreeJob job;
     volatile long lastPoll = System.nanoTime();
     private volatile long nextCheck = lastPoll;
 
@@ -90,10 +91,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       this.caller = caller;
       this.context =
           new TreeJobContext(caller.credentials(), directory, threads, this::isAbandoned);
-      this.thread = TreeJobContext.newThread(() -> run(job));
+      this.job = job;
     }
 
-    private void run(TreeJob job) {
+    void run() {
       try {
         context.run(job);
       } catch (TreeJobException e) {
@@ -120,6 +121,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public TreeJobs(boolean readOnly, boolean acls) {
     this.readOnly = readOnly;
     this.acls = acls;
+  }
+
+  /** Whether getting or setting an attribute is a request to this class. */
+  public static boolean serves(String name, boolean sets) {
+    return name.startsWith(TREE_PREFIX) || (!sets && name.equals(TREE_ADMIN_TICKET));
   }
 
   public void serve(TreeServices mount) {
@@ -149,7 +155,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Whether a job is running, or its command has yet to fetch the result. */
   private boolean hasActiveJobs() {
     long recently = System.nanoTime() - RESULT_TIMEOUT.toNanos();
-    return jobs.values().stream()
+    return jobs.all().stream()
         .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
   }
 
@@ -192,10 +198,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (!name.startsWith(STATUS)) {
       return null;
     }
-    String id = name.substring(STATUS.length());
-    TreeStatus status = find(caller, id).status();
+    RunningJob job = find(caller, name.substring(STATUS.length()));
+    TreeStatus status = job.context.status();
     if (status.getDone()) {
-      jobs.remove(id);
+      jobs.all().remove(job);
     }
     return status.toByteString();
   }
@@ -234,9 +240,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (name.startsWith(START)) {
       start(caller, inode, name.substring(START.length()), value);
     } else if (name.startsWith(CANCEL)) {
-      find(caller, name.substring(CANCEL.length())).cancel();
+      find(caller, name.substring(CANCEL.length())).context.cancel();
     } else if (name.startsWith(INPUT)) {
-      TreeJobContext job = find(caller, name.substring(INPUT.length()));
+      TreeJobContext job = find(caller, name.substring(INPUT.length())).context;
       if (job.isDone()) {
         throw new ErrorCodeException(ErrorCode.EBADF);
       }
@@ -249,13 +255,13 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return true;
   }
 
-  private TreeJobContext find(CallerCredentials caller, String id) throws ErrorCodeException {
+  private RunningJob find(CallerCredentials caller, String id) throws ErrorCodeException {
     RunningJob job = jobs.get(id);
     if (job == null || job.caller.credentials().uid() != caller.uid()) {
       throw new ErrorCodeException(ErrorCode.EBADF);
     }
     job.lastPoll = System.nanoTime();
-    return job.context;
+    return job;
   }
 
   private void start(CallerCredentials caller, InodeId directory, String id, ByteString value)
@@ -272,9 +278,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    jobs.values().removeIf(job -> job.context.isDone() && job.isAbandoned());
+    jobs.all().removeIf(job -> job.context.isDone() && job.isAbandoned());
     TreeServices mount = services;
-    if (mount == null || jobs.size() >= JOBS_MAX) {
+    if (mount == null || jobs.all().size() >= JOBS_MAX) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     if (mount.namespace().state().currentRequest().isResent()) {
@@ -289,10 +295,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     RunningJob job =
         new RunningJob(
             CallerProcess.of(caller, isAdmin, acls), directory, request.getThreads(), work);
-    if (jobs.putIfAbsent(id, job) != null) {
-      throw new ErrorCodeException(ErrorCode.EEXIST);
-    }
-    job.thread.start();
+    jobs.submit(id, job, QUEUE);
   }
 
   private static void reject(TreeJobContext job) throws ErrorCodeException {
@@ -306,14 +309,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   @Override
   public void close() {
     services = null;
-    jobs.values().forEach(job -> job.context.cancel());
-    long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
-    try {
-      for (RunningJob job : jobs.values()) {
-        TimeUnit.NANOSECONDS.timedJoin(job.thread, deadline - System.nanoTime());
-      }
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
+    jobs.stop(job -> job.context.cancel());
+    jobs.awaitStopped(STOP_TIMEOUT, overdue -> {}); // each batch ends with its request's timeout
   }
 }

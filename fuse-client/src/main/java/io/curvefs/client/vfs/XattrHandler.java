@@ -20,13 +20,6 @@ import java.util.stream.Stream;
 public final class XattrHandler {
   private static final ByteString USER = ByteString.copyFromUtf8("user.");
   private static final ByteString TRUSTED = ByteString.copyFromUtf8("trusted.");
-  private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlXattrs.PREFIX);
-  private static final ByteString ANYWHERE =
-      ByteString.copyFromUtf8(ControlXattrs.ANY_INODE_PREFIX);
-
-  private static final ByteString TREE = ByteString.copyFromUtf8(ControlXattrs.TREE_PREFIX);
-  private static final ByteString TREE_ADMIN_TICKET =
-      ByteString.copyFromUtf8(ControlXattrs.TREE_ADMIN_TICKET);
 
   /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
@@ -45,10 +38,11 @@ public final class XattrHandler {
   }
 
   private boolean isControl(InodeId inode, ByteString name) {
-    return name.startsWith(TREE)
-        || name.equals(TREE_ADMIN_TICKET)
-        || (name.startsWith(CONTROL)
-            && (inode.equals(options.root()) || name.startsWith(ANYWHERE)));
+    String text = name.toStringUtf8();
+    boolean isRoot = inode.equals(options.root());
+    return text.startsWith(ControlXattrs.TREE_PREFIX)
+        || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
+        || text.startsWith(isRoot ? ControlXattrs.PREFIX : ControlXattrs.ANY_INODE_PREFIX);
   }
 
   private static boolean isStored(ByteString name) {

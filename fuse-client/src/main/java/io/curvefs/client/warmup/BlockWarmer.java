@@ -6,6 +6,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
 import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
@@ -57,10 +58,10 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   private volatile boolean retrying;
 
   @GuardedBy("this")
-  private InodeSet failedFiles = new InodeSet();
+  private InodeBitmap failedFiles = InodeBitmap.bounded();
 
   @GuardedBy("this")
-  private InodeSet skippedFiles = new InodeSet();
+  private InodeBitmap skippedFiles = InodeBitmap.bounded();
 
   BlockWarmer(
       WarmupCacheAccess tiers,
@@ -120,14 +121,14 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   /** Starts the pass that retries failed files. */
   synchronized void beginRetryPass() {
     retrying = true;
-    failedFiles = new InodeSet();
+    failedFiles = InodeBitmap.bounded();
     memcached.invalidate();
   }
 
   /** Starts another pass over all files. */
   synchronized void beginRepeatPass() {
-    failedFiles = new InodeSet();
-    skippedFiles = new InodeSet();
+    failedFiles = InodeBitmap.bounded();
+    skippedFiles = InodeBitmap.bounded();
     retrying = false;
     memcached.invalidate();
     tiers.resetJobUsage(hold.job());
@@ -135,11 +136,11 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
   /** Whether the last attempt at a file failed or skipped it. */
   synchronized boolean isUncached(InodeId file) {
-    return failedFiles.contains(file) || skippedFiles.contains(file);
+    return failedFiles.contains(file.value()) || skippedFiles.contains(file.value());
   }
 
   private synchronized void noteUncached(InodeId file, boolean failed) {
-    (failed ? failedFiles : skippedFiles).add(file);
+    (failed ? failedFiles : skippedFiles).add(file.value());
   }
 
   /** Waits until every submitted block is cached or has failed. */

@@ -5,6 +5,7 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
 import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 
@@ -16,7 +17,7 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
   private final WarmupCacheAccess tiers;
   private final WarmupShare share;
   private final CancellationToken cancellation;
-  private final InodeSet counted = new InodeSet();
+  private final InodeBitmap counted = InodeBitmap.bounded();
   private WarmupSpaceEstimate held = WarmupSpaceEstimate.NOTHING;
 
   HeldSpaceCounter(WarmupCacheAccess tiers, WarmupShare share, CancellationToken cancellation) {
@@ -31,7 +32,7 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
 
   @Override
   public FileBlockHandler begin(TargetFile target) {
-    return new HeldFileTally(target, counted.add(target.inode()));
+    return new HeldFileTally(target, counted.add(target.inode().value()));
   }
 
   private final class HeldFileTally implements FileBlockHandler {

@@ -12,12 +12,12 @@ import java.util.Collection;
 import java.util.List;
 
 /** Reads the mount's directory tree through the mount's own metadata cache. */
-final class MountWarmupNamespace implements WarmupNamespace {
+public final class MountWarmupNamespace implements WarmupNamespace {
   private final NamespaceClient namespace;
   private final FileBlockLister blocks;
   private final InodeId root;
 
-  MountWarmupNamespace(NamespaceClient namespace, InodeId root) {
+  public MountWarmupNamespace(NamespaceClient namespace, InodeId root) {
     this.namespace = namespace;
     this.blocks = new FileBlockLister(namespace);
     this.root = root;

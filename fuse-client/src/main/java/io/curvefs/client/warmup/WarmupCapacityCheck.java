@@ -2,6 +2,7 @@ package io.curvefs.client.warmup;
 
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.Attributes;
 import java.io.IOException;
 import java.util.StringJoiner;
@@ -13,7 +14,7 @@ import java.util.StringJoiner;
 final class WarmupCapacityCheck {
   private final WarmupJobRequest request;
   private final WarmupCacheAccess tiers;
-  private final InodeSet counted = new InodeSet();
+  private final InodeBitmap counted = InodeBitmap.bounded();
   private long files;
 
   /** Only this host's share, because the disks are local. */
@@ -41,7 +42,7 @@ final class WarmupCapacityCheck {
    *     in it
    */
   void add(Attributes file, long stored, long shared) {
-    if (!counted.add(file.id())) {
+    if (!counted.add(file.id().value())) {
       return;
     }
     inMemcached =

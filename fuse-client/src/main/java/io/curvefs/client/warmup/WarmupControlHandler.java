@@ -8,6 +8,7 @@ import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -166,12 +167,7 @@ public final class WarmupControlHandler {
   }
 
   private static int indexOf(ByteString bytes, char wanted) {
-    for (int i = 0; i < bytes.size(); i++) {
-      if (bytes.byteAt(i) == wanted) {
-        return i;
-      }
-    }
-    return -1;
+    return bytes.toString(StandardCharsets.ISO_8859_1).indexOf(wanted);
   }
 
   private void add(String token) {

@@ -179,6 +179,7 @@ final class WarmupJob {
           end(WarmupJobState.DONE, unrecorded == 0 ? refusal : unrecorded + UNRECORDED_SUFFIX));
     } catch (InterruptedException e) {
       OrderedPrefetchWindow ordered = window;
+      window = null; // an interrupted job stays registered, but no longer follows its reader
       if (ordered != null && ordered.isAbandoned()) {
         String why =
             "the reader made no progress for "

@@ -4,7 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.job.JobScheduler;
+import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.Gauge;
@@ -15,6 +16,7 @@ import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -23,9 +25,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -33,8 +32,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Schedules the warmup jobs of one mount. Jobs outlive the command that submitted them, and jobs
- * that fill tiers also survive a remount. Thread-safe.
+ * Admits the warmup jobs of one mount to a {@link JobScheduler}, and keeps their results. Jobs
+ * outlive the command that submitted them, and jobs that fill tiers also survive a remount.
+ * Thread-safe.
  */
 public final class WarmupJobScheduler implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WarmupJobScheduler.class);
@@ -61,46 +61,43 @@ public final class WarmupJobScheduler implements AutoCloseable {
   private static final long UPLOAD_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
   private static final long UPLOAD_BYTES_MAX = 1L << 30;
   private static final int RECORDS_BYTES_MAX = 48 << 10;
-  private static final long CLOSE_SECONDS_MAX = 20;
-  private static final long IDLE_SECONDS_MAX = 10;
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(20);
 
   private final WarmupJob.WarmupContext context;
   private final WarmupJobStore store;
-  private final ThreadPoolExecutor fillExecutor = threads("warmup-job", RUNNING_MAX);
+  private final JobQueue fillQueue = queue("warmup-job", RUNNING_MAX);
 
   /** Runs ordered jobs, which mostly wait for their reader and are therefore never queued. */
-  private final ThreadPoolExecutor orderedExecutor = threads("warmup-order", ACTIVE_MAX);
+  private final JobQueue orderedQueue = queue("warmup-order", ACTIVE_MAX);
 
   /**
    * Runs short jobs that a command waits for, so that they do not queue behind jobs that take
    * hours.
    */
-  private final ThreadPoolExecutor shortJobExecutor = threads("warmup-look", RUNNING_MAX);
+  private final JobQueue shortJobQueue = queue("warmup-look", RUNNING_MAX);
 
-  @GuardedBy("this")
-  private final Map<Integer, WarmupJob> active = new TreeMap<>();
-
-  /** Read without the lock, which is held while a job is saved, so that statistics never block. */
-  private volatile int activeCount;
-
-  /** The executor tasks of the active jobs that are still queued. */
-  @GuardedBy("this")
-  private final Map<Integer, Runnable> waiting = new HashMap<>();
+  /**
+   * The running and queued jobs. Changed under this object's lock, which is held while a job is
+   * saved; opens and statistics read it without the lock.
+   */
+  private final JobScheduler<Integer, WarmupJob> active = new JobScheduler<>(this::run);
 
   @GuardedBy("this")
   private final Map<Integer, SavedWarmupJob> ended = new TreeMap<>();
-
-  /** The active jobs that prefetch ahead of a reader. Read on every open. */
-  private final List<WarmupJob> ordered = new CopyOnWriteArrayList<>();
 
   /** The time of the last append to each upload. */
   @GuardedBy("this")
   private final Map<String, Long> uploads = new HashMap<>();
 
-  @GuardedBy("this")
-  private boolean closed;
-
-  WarmupJobScheduler(
+  /**
+   * Opens the job store of a mount and resumes interrupted jobs.
+   *
+   * @param mountPoint the prefix of absolute symbolic links that point into the mount
+   * @param directory the directory that stores the jobs, exclusive to this mount point
+   * @param bytesInFlightMax the maximum bytes that all jobs transfer at once; at least one block
+   * @throws IOException with a message for the user, if another process holds the directory
+   */
+  public WarmupJobScheduler(
       WarmupNamespace tree,
       ByteString mountPoint,
       WarmupCacheAccess tiers,
@@ -127,56 +124,18 @@ public final class WarmupJobScheduler implements AutoCloseable {
       close(); // releases the directory lock for the next attempt
       throw e;
     }
-    Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.activeCount).register(registry);
+    Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.active.all().size()).register(registry);
   }
 
-  /**
-   * Opens the job store of a mount and resumes interrupted jobs.
-   *
-   * @param root the mount's root directory
-   * @param mountPoint the prefix of absolute symbolic links that point into the mount
-   * @param directory the directory that stores the jobs, exclusive to this mount point
-   * @param bytesInFlightMax the maximum bytes that all jobs transfer at once; at least one block
-   * @throws IOException with a message for the user, if another process holds the directory
-   */
-  public static WarmupJobScheduler open(
-      NamespaceClient namespace,
-      InodeId root,
-      Path mountPoint,
-      WarmupCacheAccess tiers,
-      Path directory,
-      long bytesInFlightMax,
-      MeterRegistry registry)
-      throws IOException {
-    return new WarmupJobScheduler(
-        new MountWarmupNamespace(namespace, root),
-        ByteString.copyFromUtf8(mountPoint.toString()),
-        tiers,
-        directory,
-        bytesInFlightMax,
-        registry,
-        InstantSource.system(),
-        System::nanoTime);
+  private static JobQueue queue(String threadName, int runningMax) {
+    return new JobQueue(runningMax, new DefaultThreadFactory(threadName, true));
   }
 
-  private static ThreadPoolExecutor threads(String name, int running) {
-    ThreadPoolExecutor threads =
-        new ThreadPoolExecutor(
-            running,
-            running,
-            IDLE_SECONDS_MAX,
-            TimeUnit.SECONDS,
-            new LinkedBlockingQueue<>(), // bounded by ACTIVE_MAX
-            new DefaultThreadFactory(name, true));
-    threads.allowCoreThreadTimeOut(true);
-    return threads;
-  }
-
-  private ThreadPoolExecutor threadsOf(WarmupJob job) {
+  private JobQueue queueOf(WarmupJob job) {
     if (job.request().kind() != WarmupJobKind.ADD) {
-      return shortJobExecutor;
+      return shortJobQueue;
     }
-    return job.request().windowBytes() > 0 ? orderedExecutor : fillExecutor;
+    return job.request().windowBytes() > 0 ? orderedQueue : fillQueue;
   }
 
   private synchronized void resume() throws IOException {
@@ -186,9 +145,10 @@ public final class WarmupJobScheduler implements AutoCloseable {
         ended.put(status.id(), saved);
       } else if (Files.exists(store.part(status.id(), JobFileKind.LIST))) {
         log.info("warmup job {} is resumed", status.id());
-        start(
+        WarmupJob job =
             new WarmupJob(
-                status.id(), status.request(), saved.origin(), status.createdSeconds(), context));
+                status.id(), status.request(), saved.origin(), status.createdSeconds(), context);
+        active.submit(job.id(), job, queueOf(job));
       } else {
         store.delete(status.id());
       }
@@ -246,7 +206,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
   public synchronized int add(WarmupJobRequest request, String token, @Nullable InodeId origin)
       throws IOException {
     requireToken(token);
-    if (closed) {
+    if (active.isStopped()) {
       throw new IOException("the mount is shutting down");
     }
     try {
@@ -256,7 +216,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
       if (request.kind() == WarmupJobKind.ADD) {
         requireTiers(request.storage());
       }
-      if (active.size() >= ACTIVE_MAX) {
+      if (active.all().size() >= ACTIVE_MAX) {
         throw new IOException(
             ACTIVE_MAX + " jobs are already running or queued: cancel some, or wait for them");
       }
@@ -270,7 +230,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
         store.delete(id);
         throw e;
       }
-      start(job);
+      active.submit(id, job, queueOf(job));
       return id;
     } finally {
       Files.deleteIfExists(store.upload(token));
@@ -293,23 +253,8 @@ public final class WarmupJobScheduler implements AutoCloseable {
     }
   }
 
-  @GuardedBy("this")
-  private void start(WarmupJob job) {
-    active.put(job.id(), job);
-    activeCount = active.size();
-    if (job.request().windowBytes() > 0) {
-      ordered.add(job);
-    }
-    Runnable task = () -> run(job);
-    waiting.put(job.id(), task);
-    threadsOf(job).execute(task);
-  }
-
   private void run(WarmupJob job) {
-    synchronized (this) {
-      waiting.remove(job.id());
-    }
-    job.run().ifPresentOrElse(status -> ended(job, status), () -> ordered.remove(job));
+    job.run().ifPresent(status -> ended(job, status));
   }
 
   /**
@@ -318,7 +263,6 @@ public final class WarmupJobScheduler implements AutoCloseable {
    */
   private synchronized void ended(WarmupJob job, WarmupJobStatus end) {
     SavedWarmupJob saved = new SavedWarmupJob(end, job.origin());
-    ordered.remove(job);
     try {
       save(saved);
       store.deleteWorkFiles(job.id());
@@ -330,8 +274,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
     } catch (IOException e) {
       log.error("cannot record the result of warmup job {}", job.id(), e);
     }
-    active.remove(job.id());
-    activeCount = active.size();
+    active.all().remove(job);
     ended.put(job.id(), saved);
   }
 
@@ -361,9 +304,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
     if (job == null) {
       return ended.containsKey(id);
     }
-    Runnable task = waiting.get(id);
-    if (task != null && threadsOf(job).remove(task)) {
-      waiting.remove(id);
+    if (active.dequeue(job)) {
       ended(job, job.cancelBeforeStart());
     } else {
       job.cancel();
@@ -377,7 +318,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
   public synchronized List<WarmupJobStatus> list() {
     List<WarmupJobStatus> all = new ArrayList<>();
     ended.values().forEach(saved -> all.add(saved.status()));
-    active.values().forEach(job -> all.add(job.status()));
+    active.all().forEach(job -> all.add(job.status()));
     all.sort(Comparator.comparingInt(WarmupJobStatus::id));
     return all;
   }
@@ -396,7 +337,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
     for (SavedWarmupJob saved : ended.values()) {
       latest = saved.origin() == origin.value() ? saved.status() : latest;
     }
-    for (WarmupJob job : active.values()) {
+    for (WarmupJob job : active.all()) {
       latest = job.origin() == origin.value() ? job.status() : latest;
     }
     return Optional.ofNullable(latest);
@@ -438,36 +379,26 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   /** Reports a file open to ordered jobs, which use it to track their reader's position. */
   public void opened(InodeId inode) {
-    ordered.forEach(job -> job.opened(inode));
+    active.all().forEach(job -> job.opened(inode));
   }
 
   /** Reports that a file's last handle was closed. */
   public void closed(InodeId inode) {
-    ordered.forEach(job -> job.closed(inode));
+    active.all().forEach(job -> job.closed(inode));
   }
 
   /** Interrupts the jobs; the next mount resumes them. */
   @Override
   public void close() throws IOException {
     synchronized (this) {
-      closed = true;
-      active.values().forEach(WarmupJob::interrupt);
+      active.stop(WarmupJob::interrupt);
     }
-    List<ThreadPoolExecutor> all = List.of(fillExecutor, orderedExecutor, shortJobExecutor);
-    all.forEach(ThreadPoolExecutor::shutdown);
-    all.forEach(WarmupJobScheduler::end);
+    active.awaitStopped(
+        STOP_TIMEOUT,
+        overdue -> {
+          overdue.shutdownNow();
+          log.warn("warmup jobs did not stop in time");
+        });
     store.close();
-  }
-
-  private static void end(ThreadPoolExecutor threads) {
-    try {
-      if (!threads.awaitTermination(CLOSE_SECONDS_MAX, TimeUnit.SECONDS)) {
-        threads.shutdownNow();
-        log.warn("warmup jobs did not stop in time");
-      }
-    } catch (InterruptedException e) {
-      threads.shutdownNow();
-      Thread.currentThread().interrupt();
-    }
   }
 }

@@ -13,7 +13,7 @@ import java.util.List;
  * A warmup job's view of the mounted file system. Metadata that it reads stays in the mount's cache
  * for the usual timeouts. Thread-safe; every call is bounded by the metadata operation timeout.
  */
-interface WarmupNamespace {
+public interface WarmupNamespace {
   /** Returns the mount's root directory. */
   Attributes root() throws ErrorCodeException;
 

@@ -136,12 +136,12 @@ public final class WarmupProtocol {
    * Whether getting this xattr executes a command or reveals file names, so that read permission on
    * the mount's root is insufficient.
    *
-   * @param name the name without {@link #PREFIX}
+   * @param name the name with {@link #PREFIX}
    */
   public static boolean isPrivileged(String name) {
-    return name.startsWith(READ_ONLY_COMMAND)
-        || name.startsWith(FAILED)
-        || name.startsWith(SKIPPED);
+    return name.startsWith(PREFIX + READ_ONLY_COMMAND)
+        || name.startsWith(PREFIX + FAILED)
+        || name.startsWith(PREFIX + SKIPPED);
   }
 
   static byte[] decodeNamePayload(String text) throws IOException {

@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -164,7 +165,7 @@ public final class WarmupXattrs {
         list,
         bytes -> {
           ByteString text = rest[0].concat(bytes);
-          int end = lastNewline(text) + 1;
+          int end = text.toString(StandardCharsets.ISO_8859_1).lastIndexOf('\n') + 1;
           rest[0] = text.substring(end);
           if (rest[0].size() > LINE_BYTES_MAX) {
             throw invalid("a list must have one path per line");
@@ -183,15 +184,6 @@ public final class WarmupXattrs {
       }
     }
     jobs.upload(token, paths);
-  }
-
-  private static int lastNewline(ByteString text) {
-    for (int i = text.size() - 1; i >= 0; i--) {
-      if (text.byteAt(i) == '\n') {
-        return i;
-      }
-    }
-    return -1;
   }
 
   /**

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
-import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -14,6 +13,8 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Who may command warmups. */
 class MountControlAuthorizerTest {
@@ -118,11 +119,38 @@ class MountControlAuthorizerTest {
         .isInstanceOf(ErrorCodeException.class);
   }
 
-  @Test
-  void what_commands_or_names_files_is_more_than_reading() {
-    assertThat(WarmupProtocol.isPrivileged("say.cancel.MQ")).isTrue();
-    assertThat(WarmupProtocol.isPrivileged("failed.1.0")).isTrue();
-    assertThat(WarmupProtocol.isPrivileged("skipped.1.0")).isTrue();
-    assertThat(WarmupProtocol.isPrivileged("jobs")).isFalse();
+  private static String outcome(int uid, String name, boolean sets) {
+    try {
+      new MountControlAuthorizer(MOUNTER, () -> root(0755))
+          .check(new User(uid, Set.of()), name, sets);
+      return "ok";
+    } catch (ErrorCodeException e) {
+      return e.errorCode().name();
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "curvefs.stats, false, ok, ok",
+    "curvefs.handover.1, false, ok, ok",
+    "curvefs.drop_caches, true, EACCES, EACCES",
+    "curvefs.drop_caches.memory, false, EACCES, EACCES",
+    "curvefs.warmup.jobs, false, ok, ok",
+    "curvefs.warmup.op, false, ok, ok",
+    "curvefs.warmup.op, true, EACCES, EACCES",
+    "curvefs.warmup.add, true, EACCES, EACCES",
+    "curvefs.warmup.say.cancel.MQ, false, EACCES, EACCES",
+    "curvefs.warmup.failed.1.0, false, EACCES, EACCES",
+    "curvefs.warmup.skipped.1.0, false, EACCES, EACCES",
+    "system.curvefs.tree.start.a, true, ok, ENXIO",
+    "system.curvefs.tree.status.a, false, ok, ENXIO",
+    "system.curvefs.tree.locations.b/p, false, ok, ok",
+    "trusted.curvefs.tree.ticket, false, ok, ENXIO",
+  })
+  void the_attribute_decides_which_callers_are_admitted(
+      String name, boolean sets, String otherUser, String unknownCaller) {
+    assertThat(outcome(OWNER, name, sets)).isEqualTo("ok");
+    assertThat(outcome(OTHER, name, sets)).isEqualTo(otherUser);
+    assertThat(outcome(CallerCredentials.UNKNOWN, name, sets)).isEqualTo(unknownCaller);
   }
 }

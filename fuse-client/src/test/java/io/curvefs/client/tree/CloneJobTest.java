@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.testing.FaultyLink;
@@ -57,7 +58,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class CloneJobTest {
   private static final CallerIdentity OWNER = new CallerIdentity(0, 0);
-  private static final TreeCaller USER = new TreeCaller(10, 20, Set.of(), 0, true);
+  private static final JobCaller USER = new JobCaller(10, 20, Set.of(), 0, true);
   private static final int PAGE = BatchClient.ENTRIES;
 
   private static LocalCluster cluster;
@@ -131,7 +132,7 @@ class CloneJobTest {
     other.namespace.batches().create(batch.build());
   }
 
-  private TreeJobContext context(TreeCaller caller, int threads) {
+  private TreeJobContext context(JobCaller caller, int threads) {
     return new TreeJobContext(caller, InodeId.ROOT, threads);
   }
 
@@ -147,7 +148,7 @@ class CloneJobTest {
 
   @CanIgnoreReturnValue
   private TreeStatus runClone(String name) throws IOException {
-    return runClone(context(TreeCaller.ROOT, 4), name);
+    return runClone(context(JobCaller.ROOT, 4), name);
   }
 
   private InodeId child(InodeId parent, String name) throws IOException {
@@ -337,7 +338,7 @@ class CloneJobTest {
   }
 
   /** Cancels a clone at its first batch of creates. */
-  private void interrupt(TreeCaller caller) {
+  private void interrupt(JobCaller caller) {
     TreeJobContext job = context(caller, 1);
     CompletableFuture<Boolean> unused =
         link.failAt(
@@ -356,7 +357,7 @@ class CloneJobTest {
       throws IOException {
     fill(source, PAGE + 10);
     other.namespace.mutator().link(child(source, "f0002"), source, name("z"));
-    interrupt(TreeCaller.ROOT);
+    interrupt(JobCaller.ROOT);
     InodeId copy = child(InodeId.ROOT, "dst");
     assertThat(other.namespace.freshAttributes(copy).mode()).isEqualTo(0700);
     assertThat(describe(copy)).hasSize(1 + PAGE);
@@ -365,7 +366,7 @@ class CloneJobTest {
         SetAttributes.newBuilder().setInode(child(source, "f0001").value()).setLength(5));
 
     // One thread, so that the existing name of the linked file is reached first.
-    assertThat(runClone(context(TreeCaller.ROOT, 1), "dst").getCountsMap())
+    assertThat(runClone(context(JobCaller.ROOT, 1), "dst").getCountsMap())
         .containsEntry(CloneCounts.FILES, PAGE + 10L);
 
     assertCloned("dst");

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -48,14 +49,14 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(180)
 class ImportJobTest {
   private static final CallerIdentity OWNER = new CallerIdentity(0, 0);
-  private static final TreeCaller USER = new TreeCaller(10, 20, Set.of(), 0, true);
+  private static final JobCaller USER = new JobCaller(10, 20, Set.of(), 0, true);
 
   private static LocalCluster cluster;
   private static int number;
 
   private LocalMount mount;
   private ImportTree.Builder request;
-  private TreeCaller caller = TreeCaller.ROOT;
+  private JobCaller caller = JobCaller.ROOT;
   private int threads = 4;
   private boolean isComplete = true;
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.NamespaceMutator;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
@@ -91,7 +92,7 @@ class RemoveJobTest {
   /** Removes /tree, and calls back with the job and the number of each batch. */
   private TreeStatus remove(int threads, ObjIntConsumer<TreeJobContext> afterBatch)
       throws IOException {
-    TreeJobContext job = new TreeJobContext(TreeCaller.ROOT, ROOT, threads);
+    TreeJobContext job = new TreeJobContext(JobCaller.ROOT, ROOT, threads);
     AtomicInteger batches = new AtomicInteger();
     job.run(
         new RemoveJob(

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -32,7 +33,7 @@ class TreeJobContextTest {
 
   @Test
   void nested_tasks_all_run_and_never_more_at_once_than_the_threads() throws IOException {
-    TreeJobContext context = new TreeJobContext(TreeCaller.ROOT, InodeId.ROOT, 3);
+    TreeJobContext context = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 3);
     AtomicInteger most = new AtomicInteger();
     context.run(job -> walk(job, 5, new AtomicInteger(), most));
     assertThat(context.status().getCountsMap()).containsEntry("visited", 1365L);
@@ -41,7 +42,7 @@ class TreeJobContextTest {
 
   @Test
   void the_first_failure_of_a_task_ends_the_job() {
-    TreeJobContext context = new TreeJobContext(TreeCaller.ROOT, InodeId.ROOT, 2);
+    TreeJobContext context = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 2);
     TreeJob failing =
         job -> {
           TaskGroup tasks = job.newGroup();
@@ -57,14 +58,14 @@ class TreeJobContextTest {
 
   @Test
   void a_job_whose_command_is_gone_stops_waiting_for_input() {
-    TreeJobContext context = new TreeJobContext(TreeCaller.ROOT, InodeId.ROOT, 1, () -> true);
+    TreeJobContext context = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1, () -> true);
     assertThatThrownBy(() -> context.run(job -> job.count("read", job.input().read())))
         .hasMessage("interrupted");
   }
 
   @Test
   void every_status_fits_in_an_xattr_and_the_last_comes_after_all_reports() throws IOException {
-    TreeJobContext context = new TreeJobContext(TreeCaller.ROOT, InodeId.ROOT, 1);
+    TreeJobContext context = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1);
     ByteString path = ByteString.copyFromUtf8("x".repeat(100_000));
     context.run(job -> IntStream.range(0, 100).forEach(i -> job.skip(path, ErrorCode.EACCES, "")));
     int reported = 0;

@@ -1,4 +1,4 @@
-package io.curvefs.client.tree;
+package io.curvefs.client.job;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
@@ -18,10 +18,10 @@ import org.jspecify.annotations.Nullable;
  * @param capabilities the effective set, as a bit mask; see capabilities(7)
  * @param acls whether the mount enforces ACLs
  */
-public record TreeCaller(
+public record JobCaller(
     int uid, int gid, @Nullable Set<Integer> groups, long capabilities, boolean acls)
     implements Acl.Principal {
-  public static final TreeCaller ROOT = new TreeCaller(0, 0, Set.of(), -1, true);
+  public static final JobCaller ROOT = new JobCaller(0, 0, Set.of(), -1, true);
 
   public static final int READ = 4;
   public static final int WRITE = 2;

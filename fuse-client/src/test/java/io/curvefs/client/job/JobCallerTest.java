@@ -1,7 +1,7 @@
-package io.curvefs.client.tree;
+package io.curvefs.client.job;
 
-import static io.curvefs.client.tree.TreeCaller.READ;
-import static io.curvefs.client.tree.TreeCaller.WRITE;
+import static io.curvefs.client.job.JobCaller.READ;
+import static io.curvefs.client.job.JobCaller.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
@@ -15,9 +15,9 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class TreeCallerTest {
-  private static final TreeCaller USER = new TreeCaller(10, 20, Set.of(21), 0, true);
-  private static final TreeCaller GROUPS_UNKNOWN = new TreeCaller(10, 20, null, 0, true);
+class JobCallerTest {
+  private static final JobCaller USER = new JobCaller(10, 20, Set.of(21), 0, true);
+  private static final JobCaller GROUPS_UNKNOWN = new JobCaller(10, 20, null, 0, true);
 
   private static Inode.Builder file(int uid, int gid, int mode) {
     return Inode.newBuilder().setType(FileType.REGULAR).setUid(uid).setGid(gid).setMode(mode);
@@ -46,8 +46,8 @@ class TreeCallerTest {
     assertThat(USER.may(file(1, 21, 0604).build(), READ)).isFalse();
     assertThat(USER.may(file(1, 2, 0604).build(), READ)).isTrue();
     assertThat(USER.may(file(1, 2, 0604).build(), READ | WRITE)).isFalse();
-    assertThat(TreeCaller.ROOT.may(file(1, 2, 0).build(), READ | WRITE)).isTrue();
-    assertThat(new TreeCaller(0, 0, Set.of(), 0, true).may(file(1, 2, 0660).build(), READ))
+    assertThat(JobCaller.ROOT.may(file(1, 2, 0).build(), READ | WRITE)).isTrue();
+    assertThat(new JobCaller(0, 0, Set.of(), 0, true).may(file(1, 2, 0660).build(), READ))
         .isFalse();
   }
 
@@ -60,7 +60,7 @@ class TreeCallerTest {
     assertThat(USER.may(withAcl(0644, 8, 21, 0), READ)).isFalse();
     assertThat(USER.may(withAcl(0644, 8, 22, 0), READ)).isTrue();
     assertThat(USER.may(withAcl(0640, 8, 22, 4), READ)).isFalse();
-    assertThat(new TreeCaller(10, 20, Set.of(), 0, false).may(withAcl(0640, 2, 10, 4), READ))
+    assertThat(new JobCaller(10, 20, Set.of(), 0, false).may(withAcl(0640, 2, 10, 4), READ))
         .as("with noacl")
         .isFalse();
   }

@@ -1,0 +1,28 @@
+package io.curvefs.client.job;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+
+class InodeBitmapTest {
+  private static LongStream scatteredIds() {
+    return LongStream.rangeClosed(1, 100_010).map(word -> word * Long.SIZE);
+  }
+
+  @Test
+  void an_exact_set_keeps_every_id() {
+    InodeBitmap set = InodeBitmap.exact();
+    assertThat(scatteredIds().allMatch(set::add)).isTrue();
+    assertThat(scatteredIds().noneMatch(set::add)).isTrue();
+  }
+
+  @Test
+  void a_full_bounded_set_keeps_only_ids_that_need_no_more_memory() {
+    InodeBitmap set = InodeBitmap.bounded();
+    assertThat(scatteredIds().allMatch(set::add)).isTrue();
+    assertThat(scatteredIds().filter(set::contains).count()).isEqualTo(100_000);
+    assertThat(set.add(Long.SIZE + 1)).isTrue();
+    assertThat(set.contains(Long.SIZE + 1)).isTrue();
+  }
+}
