@@ -67,6 +67,10 @@ final class NbdTransport implements DeviceTransport {
       String error = library.error();
       throw isDead(functions, handle) ? new ConnectionLostException(error) : new IOException(error);
     }
+    // libnbd returns an id even if sending failed, and then has no socket left to poll.
+    if (isDead(functions, handle)) {
+      throw new ConnectionLostException("the server closed the connection");
+    }
     inFlight++;
     return id;
   }

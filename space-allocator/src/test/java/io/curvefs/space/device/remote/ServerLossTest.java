@@ -2,6 +2,7 @@ package io.curvefs.space.device.remote;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -26,6 +27,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Tag;
@@ -36,6 +38,19 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerLossTest {
   private static final long BYTES = 64 << 20;
   private static final int BLOCK = BlockDevice.BLOCK_BYTES;
+
+  @Test
+  void a_command_that_cannot_be_sent_is_retried_without_waiting_for_a_timeout(
+      @TempDir Path directory) throws IOException {
+    DeviceOptions patient = DeviceOptions.DEFAULT.withTimeout(Duration.ofMinutes(10));
+    try (NbdServer server = NbdServer.nbdkitOnSocket(directory, "memory", "64M");
+        BlockDevice device = BlockDeviceFactory.open(server.uri(), patient)) {
+      server.restart(); // on a Unix socket, the very next send fails
+      ByteBuffer content = Blocks.random(BLOCK, 1);
+      assertTimeoutPreemptively(Duration.ofSeconds(20), () -> device.write(content, 0));
+      assertThat(Blocks.read(device, 0, BLOCK)).isEqualTo(content);
+    }
+  }
 
   abstract static class OverServer {
     @TempDir Path directory;
@@ -148,7 +163,7 @@ class ServerLossTest {
       for (int i = 1; i <= 3; i++) {
         long enough = written.get() + 20;
         while (written.get() < enough && writers.stream().noneMatch(Future::isDone)) {
-          Thread.onSpinWait();
+          LockSupport.parkNanos(1_000_000);
         }
         server.restart();
       }
