@@ -17,12 +17,17 @@ public final class TestBlocks {
 
   public static byte[] bytesOf(SliceBlockId id) {
     byte[] bytes = new byte[id.length()];
+    ByteBuffer rest = ByteBuffer.wrap(bytes);
     long state = id.slice() * 0x9E3779B97F4A7C15L + id.index() * 0xC2B2AE3D27D4EB4FL + id.length();
-    for (int i = 0; i < bytes.length; i++) {
+    while (rest.hasRemaining()) {
       state ^= state << 13;
       state ^= state >>> 7;
       state ^= state << 17;
-      bytes[i] = (byte) state;
+      if (rest.remaining() >= Long.BYTES) {
+        rest.putLong(state);
+      } else {
+        rest.put((byte) state);
+      }
     }
     return bytes;
   }

@@ -18,6 +18,7 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
@@ -92,7 +93,8 @@ class WholeFileCopyTest {
 
   private void assertPlain(DiskTier tier, int file) throws IOException {
     Path plain = tier.plainFile(file(file));
-    assertThat(plain).isNotNull().hasBinaryContent(content(file));
+    assertThat(plain).isNotNull();
+    assertThat(Arrays.mismatch(Files.readAllBytes(plain), content(file))).isEqualTo(-1);
   }
 
   private void assertReads(DiskTier tier, int file) throws IOException {

@@ -195,7 +195,7 @@ class MemcachedFailureTest {
     tier = new MemcachedTier(TestOptions.waiting(namespace, Duration.ofSeconds(1)), pool);
     try (DelayedLine line = new DelayedLine(servers.get(0).server())) {
       tier.setServers(List.of(line.entrance()));
-      assertThat(tier.serversInService()).isEqualTo(1);
+      untilInService(1);
       line.delay(800); // 550 ms are lost each time, of 2 s
       assertThat(readAll()).isLessThanOrEqualTo(4);
       assertThat(tier.serversInService()).isZero();
@@ -217,7 +217,7 @@ class MemcachedFailureTest {
     tier = new MemcachedTier(TestOptions.waiting(namespace, SHORT), pool);
     try (DelayedLine line = new DelayedLine(servers.get(0).server())) {
       tier.setServers(List.of(line.entrance()));
-      assertThat(tier.serversInService()).isEqualTo(1);
+      untilInService(1);
       line.holdValues(true);
       assertThat(tier.read(id)).isNull();
       int connections = line.connections();

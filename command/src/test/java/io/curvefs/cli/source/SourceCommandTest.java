@@ -111,6 +111,7 @@ class SourceCommandTest extends InspectionFixture {
     Said right = set(URL, "--access-key", "second-key", "--secret-key", "second-secret");
     assertThat(right.out()).contains("updated " + URL);
 
+    mount.meta.heartbeatNow();
     awaitThat(
         () ->
             mount.meta.fileSystem().getSourcesList().stream()

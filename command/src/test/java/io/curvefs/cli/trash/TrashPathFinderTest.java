@@ -354,6 +354,7 @@ class TrashPathFinderTest {
     try (LocalVolumeMount other = new LocalVolumeMount(cluster, full)) {
       InodeId home = other.vfs.root();
       write(other.vfs, home, "old", content);
+      other.meta.opens().reportNow();
       other.vfs.entries().unlink(home, name("old"));
       // In another raft group, so that its blocks have to be lent.
       InodeId away;

@@ -355,7 +355,7 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Sends a heartbeat now, to receive the coordinator's updates without waiting for the next one.
    */
-  void heartbeatNow() {
+  public void heartbeatNow() {
     sessions.heartbeatNow();
   }
 

@@ -18,7 +18,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -29,22 +31,33 @@ import org.junit.jupiter.api.io.TempDir;
 class ManyFilesTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
 
-  private LocalCluster cluster;
+  private static LocalCluster cluster;
+  private static int number;
+
   private LocalMount mount;
   private NamespaceClient namespace;
 
-  @BeforeEach
-  void mount(@TempDir Path directory) throws IOException {
+  @BeforeAll
+  static void startCluster(@TempDir Path directory) throws IOException {
     cluster = LocalCluster.start(directory, 1, 3);
-    cluster.createFileSystem("fs");
-    mount = new LocalMount(cluster, "fs");
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void mount() throws IOException {
+    String fileSystem = "fs" + ++number;
+    cluster.createFileSystem(fileSystem);
+    mount = new LocalMount(cluster, fileSystem);
     namespace = new NamespaceClient(mount.meta, MetaOptions.DEFAULTS);
   }
 
   @AfterEach
   void unmount() throws IOException {
     mount.close();
-    cluster.close();
   }
 
   private InodeId file(InodeId directory, String name, long... oneByteAt) throws IOException {

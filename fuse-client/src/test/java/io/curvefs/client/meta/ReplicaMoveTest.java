@@ -71,6 +71,7 @@ class ReplicaMoveTest {
         mount.vfs.entries().make(CALLER, InodeId.ROOT, name, FileType.REGULAR, 0644, 0);
         made.incrementAndGet();
         assertThat(Duration.ofNanos(System.nanoTime() - begun)).isLessThan(PAUSE_MAX);
+        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(5)); // leaves the CPU to the servers
       }
     } catch (IOException e) {
       throw new CompletionException(e);

@@ -69,10 +69,6 @@ import org.jspecify.annotations.Nullable;
 public final class LocalCluster implements AutoCloseable {
   public static final String BUCKET = "test-bucket";
 
-  /** For tests that wait for a heartbeat. A session still survives a stall of 4 s. */
-  public static final LeasePeriods SHORT_SESSIONS =
-      LeasePeriods.DEFAULT.withSession(Duration.ofSeconds(6));
-
   /** For tests that wait for a lease on what another client has just changed. */
   public static final LeasePeriods SHORT_COOLDOWN =
       LeasePeriods.DEFAULT.withCooldown(Duration.ofMillis(100));

@@ -12,7 +12,7 @@ import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.util.Random;
+import java.util.SplittableRandom;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -66,7 +66,7 @@ abstract class OnLocalMount {
 
   static ByteBuffer random(long seed, int bytes) {
     byte[] content = new byte[bytes];
-    new Random(seed).nextBytes(content);
+    new SplittableRandom(seed).nextBytes(content);
     return ByteBuffer.wrap(content);
   }
 

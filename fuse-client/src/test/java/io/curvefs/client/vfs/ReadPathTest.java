@@ -20,6 +20,7 @@ import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
@@ -66,7 +67,7 @@ class ReadPathTest {
 
   private static ByteBuffer content(long seed, int bytes) {
     byte[] content = new byte[bytes];
-    new Random(seed).nextBytes(content);
+    new SplittableRandom(seed).nextBytes(content);
     return ByteBuffer.wrap(content);
   }
 

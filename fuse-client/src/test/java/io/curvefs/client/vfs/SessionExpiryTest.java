@@ -373,6 +373,7 @@ class SessionExpiryTest {
     lock(vfs, ours, EXCLUSIVE);
     CompletableFuture<Boolean> failed = link.failAt(change(KindCase.RECLAIM_LOCKS), Loss.REPLY);
     link.expire(meta.session(), meta.fileSystem());
+    meta.heartbeatNow();
     failed.get(30, TimeUnit.SECONDS);
 
     partition(NOTHING);

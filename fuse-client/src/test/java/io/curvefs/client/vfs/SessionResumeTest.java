@@ -86,7 +86,7 @@ class SessionResumeTest {
 
   @BeforeAll
   static void startCluster(@TempDir Path directory) throws IOException {
-    cluster = LocalCluster.start(directory, 1, 3);
+    cluster = LocalCluster.start(directory, 1, 3, LocalCluster.SHORT_COOLDOWN);
   }
 
   @AfterAll

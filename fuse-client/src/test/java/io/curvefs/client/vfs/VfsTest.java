@@ -217,7 +217,7 @@ class VfsTest extends OnLocalMount {
               vfs.attributes().get(inode);
             })
         == null) {
-      LockSupport.parkNanos(100_000);
+      LockSupport.parkNanos(10_000_000);
     }
   }
 

@@ -32,6 +32,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
+import java.util.SplittableRandom;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -100,7 +101,7 @@ class VolumeVfsTest {
 
   private static byte[] random(long seed, int bytes) {
     byte[] content = new byte[bytes];
-    new Random(seed).nextBytes(content);
+    new SplittableRandom(seed).nextBytes(content);
     return content;
   }
 
@@ -316,6 +317,7 @@ class VolumeVfsTest {
     assertThat(mount.namespace.freshAttributes(inode).allocated()).isEqualTo(128 + 32 << 20);
 
     assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(ErrorCodeException.class);
+    mount.meta.opens().reportNow();
     vfs.entries().unlink(root, name("fill"));
     byte[] content = random(5, 5_000_000);
     cluster.inHaste(() -> write("again", content));
@@ -489,6 +491,7 @@ class VolumeVfsTest {
     InodeId kept = write("kept", content);
     write("gone", random(7, 32 << 20));
     assertThat(bytesOnDisk() - before).isGreaterThanOrEqualTo(64L << 20);
+    mount.meta.opens().reportNow();
     vfs.entries().unlink(root, name("gone"));
     cluster.inHaste(() -> awaitBytesOnDisk(before + (34L << 20)));
     assertThat(mount.registry.get("curvefs.volume.bytes.discarded").functionCounter().count())

@@ -18,7 +18,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Random;
+import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterAll;
@@ -135,7 +135,7 @@ abstract class WritebackFixture {
     long until = System.nanoTime() + LONG.toNanos();
     while (!condition.call()) {
       assertThat(System.nanoTime()).as(what).isLessThan(until);
-      LockSupport.parkNanos(100_000);
+      LockSupport.parkNanos(5_000_000);
     }
   }
 
@@ -158,7 +158,7 @@ abstract class WritebackFixture {
 
   static byte[] random(long seed, int length) {
     byte[] bytes = new byte[length];
-    new Random(seed).nextBytes(bytes);
+    new SplittableRandom(seed).nextBytes(bytes);
     return bytes;
   }
 
@@ -183,8 +183,9 @@ abstract class WritebackFixture {
   static byte[] read(LocalMount where, InodeId inode) throws IOException {
     OpenResult opened = where.vfs.handles().open(inode, OpenMode.READ);
     try {
-      where.vfs.attributes().get(inode);
-      ByteBuffer dst = ByteBuffer.allocate(24 << 20);
+      // With room for bytes that a faulty read returns beyond the end.
+      ByteBuffer dst =
+          ByteBuffer.allocate((int) where.vfs.attributes().get(inode).length() + (1 << 20));
       while (where.vfs.reads().read(opened.handle(), dst.position(), dst) > 0) {}
       return Arrays.copyOf(dst.array(), dst.position());
     } finally {

@@ -320,7 +320,7 @@ class WritebackVfsTest extends WritebackFixture {
         new Thread(
             () -> {
               while (objects.held(Operation.PUT) <= 8) {
-                LockSupport.parkNanos(100_000);
+                LockSupport.parkNanos(1_000_000);
               }
               objects.heal();
             });

@@ -45,10 +45,6 @@ public record LeasePeriods(Duration session, Duration metadata, Duration cooldow
     return Math.min(session.toMillis(), metadata.toMillis()) / POLLS_PER_LEASE;
   }
 
-  public LeasePeriods withSession(Duration period) {
-    return new LeasePeriods(period, metadata, cooldown);
-  }
-
   public LeasePeriods withCooldown(Duration period) {
     return new LeasePeriods(session, metadata, period);
   }

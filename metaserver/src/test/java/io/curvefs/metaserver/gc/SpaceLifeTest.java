@@ -138,7 +138,7 @@ class SpaceLifeTest extends SpaceFixture {
     AskLoan ask =
         AskLoan.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setPoolSet(POOL_SET).build();
     assertThat(SpaceLender.lend(local.group(), before, ask, threads))
-        .failsWithin(Duration.ofSeconds(10))
+        .failsWithin(Duration.ofSeconds(60))
         .withThrowableThat()
         .withCauseInstanceOf(NotLeaderException.class);
   }

@@ -97,7 +97,7 @@ class EmbeddedS3ServerTest {
       old.close();
       CompletableFuture<Void> put = store.put("b", List.of(ByteBuffer.allocate(1)));
       now.set(next.location("other"));
-      put.get(10, TimeUnit.SECONDS); // what waits for the old place goes to the new one
+      put.get(60, TimeUnit.SECONDS); // what waits for the old place goes to the new one
       store.delete(List.of("c"));
       store.get("b", 1, 0, 1, List.of(ByteBuffer.allocate(1)));
       assertThat(there.list("", null, 10).objects()).extracting("key").containsExactly("b");

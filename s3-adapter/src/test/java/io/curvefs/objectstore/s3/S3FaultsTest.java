@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -208,7 +209,9 @@ class S3FaultsTest {
   void a_body_that_is_always_damaged_is_given_up_as_corrupt(Fault fault) throws Exception {
     store.putAndWait("block", pages());
     proxy.inject(fault, HttpFaultProxy.ALWAYS);
-    try (S3ObjectStore hurried = openWithin(BOUND)) {
+    // Only a truncated body is retried until the timeout.
+    try (S3ObjectStore hurried =
+        openWithin(fault == Fault.TRUNCATE_BODY ? BOUND.multipliedBy(3) : SLACK)) {
       assertThatThrownBy(() -> read(hurried, 0, BLOCK))
           .isInstanceOf(ObjectStoreException.class)
           .hasMessageContaining("reading 'block' from bucket 'bucket'")
@@ -395,7 +398,7 @@ class S3FaultsTest {
               });
       reader.start();
       while (proxy.fired(Fault.HANG) == 0) {
-        Thread.onSpinWait();
+        LockSupport.parkNanos(1_000_000);
       }
       reader.interrupt();
       reader.join(60_000);

@@ -67,7 +67,10 @@ class S3RefusalsTest {
   private static List<String> refusals(S3Location location, Kind expected) throws Exception {
     ExecutorService threads = Executors.newCachedThreadPool();
     long start = System.nanoTime();
-    try (S3ObjectStore store = S3ObjectStore.open(location, HURRIED)) {
+    // Only an unreachable store is retried until the timeout.
+    S3ConnectionLimits limits =
+        expected == Kind.UNREACHABLE ? HURRIED : S3ConnectionLimits.DEFAULTS;
+    try (S3ObjectStore store = S3ObjectStore.open(location, limits)) {
       List<ThrowingCallable> calls = new ArrayList<>();
       calls.add(() -> BucketProbe.check(store, ""));
       calls.add(() -> store.putAndWait("k", List.of(ByteBuffer.allocateDirect(4096))));

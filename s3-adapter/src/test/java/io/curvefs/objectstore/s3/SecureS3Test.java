@@ -190,7 +190,7 @@ class SecureS3Test {
   @Test
   void a_certificate_for_another_host_is_refused() {
     // The handshake is retried until the timeout.
-    S3ConnectionLimits brief = S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10));
+    S3ConnectionLimits brief = S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));
     try (S3ObjectStore store = open("127.0.0.1", noBundle, brief)) {
       ObjectStoreException failure =
           catchThrowableOfType(

@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Nested;
@@ -117,6 +118,7 @@ class ForeignVolumeTest {
           break;
         } catch (UnusableDeviceException e) {
           assertThat(System.nanoTime()).isLessThan(deadline);
+          LockSupport.parkNanos(10_000_000);
         }
       }
       device.write(Blocks.random(BLOCK, 3), DATA_AT);

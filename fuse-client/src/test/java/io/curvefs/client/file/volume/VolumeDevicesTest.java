@@ -20,6 +20,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -95,7 +96,7 @@ class VolumeDevicesTest {
     assertThat(devices.reachableVolumes()).isEmpty();
     answers.countDown();
     while (devices.reachableVolumes().isEmpty()) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
     devices.close();
   }
@@ -118,7 +119,7 @@ class VolumeDevicesTest {
     write(devices, written, VolumeDevices.UNFLUSHED_BYTES_MAX + MIB);
     awaitFlushes(device, 3);
     while (device.epoch() == 0) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
     faults.heal();
     assertThatThrownBy(() -> devices.flush(written)).isInstanceOf(LostWritesException.class);
@@ -190,7 +191,7 @@ class VolumeDevicesTest {
 
   private static void awaitFlushes(RecordingDevice device, int count) {
     while (device.flushes() < count) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
   }
 

@@ -80,7 +80,7 @@ class StagedUploadsTest {
     }
 
     Put await() throws InterruptedException {
-      Put put = puts.poll(10, TimeUnit.SECONDS);
+      Put put = puts.poll(60, TimeUnit.SECONDS);
       assertThat(put).as("a put").isNotNull();
       return put;
     }

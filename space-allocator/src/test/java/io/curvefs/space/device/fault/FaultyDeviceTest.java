@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
 class FaultyDeviceTest {
@@ -76,7 +77,7 @@ class FaultyDeviceTest {
               }
             });
     while (device.held(Operation.FLUSH) == 0) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
     assertThat(flush).isNotDone();
     device.release(Operation.FLUSH);

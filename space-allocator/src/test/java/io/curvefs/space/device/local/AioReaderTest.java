@@ -13,6 +13,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -69,7 +70,7 @@ class AioReaderTest {
         .isInstanceOf(DeviceTimeoutException.class)
         .hasMessageContaining("a read did not complete");
     while (!lanes.isSettled()) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
     assertThat(into.slice(0, 4096)).isEqualTo(content.slice(0, 4096));
     assertThat(lanes.shutDown()).isTrue();

@@ -9,18 +9,26 @@ import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** A disk that never answers, as seen by its callers. */
+@Timeout(120)
 class BlockingIoPoolTest {
+  private static final long PATIENT_NANOS = Duration.ofSeconds(60).toNanos();
+
   private final BlockingIoPool lanes =
-      new BlockingIoPool("block:///dev/dead", Duration.ofMillis(100), System::nanoTime);
+      new BlockingIoPool("block:///dev/dead", Duration.ofMillis(100), () -> 0);
   private final CountDownLatch dead = new CountDownLatch(1);
 
   @AfterEach
   void end() {
     dead.countDown();
+    while (!lanes.isSettled()) {
+      LockSupport.parkNanos(1_000_000);
+    }
     assertThat(lanes.shutDown()).isTrue();
     assertThat(lanes.tryEnter()).isFalse();
   }
@@ -43,11 +51,11 @@ class BlockingIoPoolTest {
     assertThatThrownBy(this::hang)
         .isInstanceOf(DeviceTimeoutException.class)
         .hasMessageContainingAll("block:///dev/dead", "a read did not complete", "dmesg");
-    assertThat(lanes.run("a read", () -> "alive")).isEqualTo("alive");
+    assertThat(lanes.run("a read", PATIENT_NANOS, () -> "alive")).isEqualTo("alive");
     assertThat(lanes.isSettled()).isFalse();
     dead.countDown();
     while (!lanes.isSettled()) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
   }
 
@@ -67,7 +75,7 @@ class BlockingIoPoolTest {
     assertThatThrownBy(() -> late.run("a write", () -> begun.getAndSet(true)))
         .isInstanceOf(IOException.class);
     while (!late.isSettled()) {
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
     assertThat(begun).isFalse();
   }
@@ -78,6 +86,7 @@ class BlockingIoPoolTest {
             () ->
                 lanes.run(
                     "a read",
+                    PATIENT_NANOS,
                     () -> {
                       throw new IOException("input/output error");
                     }))

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -54,7 +55,7 @@ class MappedExportTest extends BlockDeviceContract {
       long epoch = impatient.epoch();
       export.process().kill();
       while (!impatient.isSettled()) {
-        Thread.onSpinWait();
+        LockSupport.parkNanos(1_000_000);
       }
       assertThat(impatient.epoch()).isGreaterThan(epoch);
     }
@@ -79,7 +80,7 @@ class MappedExportTest extends BlockDeviceContract {
         export.process().resume();
       }
       while (!impatient.isSettled()) {
-        Thread.onSpinWait();
+        LockSupport.parkNanos(1_000_000);
       }
       assertThat(into).as("came late").isEqualTo(content.slice(0, 4096));
       assertThat(Blocks.read(impatient, 4096, 4096)).isEqualTo(content.slice(4096, 4096));

@@ -7,7 +7,9 @@ import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
@@ -24,21 +26,34 @@ class ConcurrentCommandsTest {
   void reads_of_many_threads_are_under_way_together_on_one_connection() throws Exception {
     int threads = 16;
     ExecutorService executor = Executors.newFixedThreadPool(threads);
+    // The server answers no read until all have arrived.
+    Path arrived = Files.createDirectory(directory.resolve("arrived"));
+    String pread =
+        "pread=cd %s; touch $4; while [ -e $4 ] && [ $(ls | wc -l) -lt %d ]; do sleep 0.1; done; head -c $3 /dev/zero"
+            .formatted(arrived, threads);
     try (NbdServer server =
-            NbdServer.nbdkitOnSocket(directory, "--filter=delay", "memory", "64M", "rdelay=1");
+            NbdServer.nbdkitOnSocket(
+                directory,
+                "--threads=" + threads,
+                "eval",
+                "thread_model=echo parallel",
+                "get_size=echo 64M",
+                "pwrite=cat > /dev/null",
+                "flush=exit 0",
+                pread);
         BlockDevice device =
-            BlockDeviceFactory.open(server.uri(), DeviceOptions.DEFAULT.withConnectionsMax(1))) {
-      long begin = System.nanoTime();
+            BlockDeviceFactory.open(
+                server.uri(),
+                DeviceOptions.DEFAULT.withTimeout(Duration.ofMinutes(10)).withConnectionsMax(1))) {
       List<Future<?>> reads = new ArrayList<>();
       for (int i = 0; i < threads; i++) {
         long offset = i * 4096L;
         reads.add(executor.submit(() -> Blocks.read(device, offset, 4096)));
       }
       for (Future<?> read : reads) {
-        read.get();
+        read.get(60, TimeUnit.SECONDS);
       }
-      // One after the other they would take 16 s.
-      assertThat(System.nanoTime() - begin).isLessThan(TimeUnit.SECONDS.toNanos(8));
+      assertThat(arrived.toFile().list()).hasSize(threads);
     } finally {
       executor.shutdownNow();
     }

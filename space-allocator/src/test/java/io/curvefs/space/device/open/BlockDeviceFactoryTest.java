@@ -25,8 +25,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** What is refused, and whether the message helps. */
 class BlockDeviceFactoryTest {
-  private static final DeviceOptions OPTIONS =
-      DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(3));
+  private static final DeviceOptions OPTIONS = DeviceOptions.DEFAULT;
 
   @TempDir Path directory;
 

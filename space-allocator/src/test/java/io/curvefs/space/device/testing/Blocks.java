@@ -3,7 +3,7 @@ package io.curvefs.space.device.testing;
 import io.curvefs.space.device.BlockDevice;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.Random;
+import java.util.SplittableRandom;
 
 /** Content for devices: direct buffers, and what is read. */
 public final class Blocks {
@@ -12,7 +12,7 @@ public final class Blocks {
   /** Random bytes, the same for the same seed. */
   public static ByteBuffer random(int bytes, long seed) {
     byte[] content = new byte[bytes];
-    new Random(seed).nextBytes(content);
+    new SplittableRandom(seed).nextBytes(content);
     return ByteBuffer.allocateDirect(bytes).put(content).flip();
   }
 

@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 
 /** A server that a test starts, kills, suspends and starts again. It ends with the test's JVM. */
@@ -51,7 +52,7 @@ public final class ServerProcess implements AutoCloseable {
         process.destroyForcibly();
         throw new AssertionError("waited for " + what + " in vain:\n" + Files.readString(log));
       }
-      Thread.onSpinWait();
+      LockSupport.parkNanos(1_000_000);
     }
   }
 
