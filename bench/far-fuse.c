@@ -1,5 +1,6 @@
 // The least work that moves large files between FUSE and far-s3 in 4 MiB objects: an estimate of this machine's limit,
-// for 'bench/far --limit'. It has no cache, checksums, signatures or metadata service. Files are written once and in
+// for 'bench/run checkpoints --limit'.
+// It has no cache, checksums, signatures or metadata service. Files are written once and in
 // order, names live in memory, objects are never deleted, and an error of the store ends the process.
 //
 //   cc -O2 -o /tmp/far-fuse bench/far-fuse.c $(pkg-config --cflags --libs fuse3)     # Debian: libfuse3-dev

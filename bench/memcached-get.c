@@ -1,5 +1,5 @@
 /*
- * A minimal memcached client, the baseline of bench/shared-cache. Each line of each KEYS file is the
+ * A minimal memcached client, the baseline of the shared-cache suite. Each line of each KEYS file is the
  * keys of one `get`. One thread and one connection per file; the values are received and dropped.
  *   memcached-get PORT KEYS [PORT KEYS...]      servers on 127.0.0.1; prints the bytes received
  */

@@ -11,7 +11,6 @@
   </properties>
   <dependencies>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId></dependency>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-bench</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><type>test-jar</type><scope>test</scope></dependency>

@@ -41,12 +41,6 @@ public final class ChildProcesses implements AutoCloseable {
     this.logs = logs;
   }
 
-  /** Starts a server, and returns once it accepts connections on its loopback port. */
-  public void startServer(String name, int port, List<String> command) throws IOException {
-    Process process = start(command, Redirect.from(DEV_NULL), logOf(name), logOf(name));
-    awaitListening(name, port, process::isAlive);
-  }
-
   private Path logOf(String name) {
     return logs.resolve(name + ".log");
   }

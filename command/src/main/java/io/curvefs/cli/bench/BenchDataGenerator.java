@@ -71,18 +71,9 @@ public final class BenchDataGenerator {
 
   /** CRC32C of a whole file. */
   public int checksum(long file, long length) {
-    return checksum(file, 0, length);
-  }
-
-  /**
-   * CRC32C of a part of a file.
-   *
-   * @param offset a multiple of 4096
-   */
-  public int checksum(long file, long offset, long length) {
     CRC32C crc = new CRC32C();
-    for (long at = offset; at < offset + length; ) {
-      int bytes = (int) Math.min(buffer.capacity() - at % buffer.capacity(), offset + length - at);
+    for (long at = 0; at < length; ) {
+      int bytes = (int) Math.min(buffer.capacity(), length - at);
       crc.update(piece(file, at, bytes));
       at += bytes;
     }

@@ -13,27 +13,12 @@ public final class KernelPageCacheDropper {
   /** Drops the files' data from the page cache; their attributes stay cached. */
   public static void drop(Collection<Path> files) throws IOException {
     for (Path file : files) {
-      drop(file, true);
+      drop(file);
     }
   }
 
-  /**
-   * Like {@link #drop(Collection)}, for so many files that one global sync is faster than an fsync
-   * of each.
-   */
-  public static void dropMany(Collection<Path> files) throws IOException {
-    LibC.INSTANCE.sync();
-    for (Path file : files) {
-      drop(file, false);
-    }
-  }
-
-  /**
-   * Drops one file.
-   *
-   * @param write whether to fsync it first, because only clean pages are dropped
-   */
-  private static void drop(Path file, boolean write) throws IOException {
+  /** Fsyncs the file first, because only clean pages are dropped. */
+  private static void drop(Path file) throws IOException {
     int descriptor = LibC.INSTANCE.open(file.toString(), LibC.O_CLOEXEC, 0);
     if (descriptor < 0) {
       int errno = Errno.last();
@@ -43,7 +28,7 @@ public final class KernelPageCacheDropper {
       throw failed("open", file, errno);
     }
     try {
-      if (write && LibC.INSTANCE.fsync(descriptor) != 0) {
+      if (LibC.INSTANCE.fsync(descriptor) != 0) {
         throw failed("fsync", file, Errno.last());
       }
       int error = LibC.INSTANCE.posix_fadvise(descriptor, 0, 0, LibC.POSIX_FADV_DONTNEED);

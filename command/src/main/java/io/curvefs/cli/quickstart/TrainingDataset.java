@@ -12,11 +12,6 @@ import java.util.Random;
 public final class TrainingDataset {
   public static final int SAMPLE_BYTES_MIN = 4 << 10;
   public static final int SAMPLE_BYTES_MAX = 200 << 10;
-  static final int RECORD_BYTES_MIN = 128 << 10;
-  static final int RECORD_BYTES_MAX = 1 << 20;
-
-  /** The alignment of records. */
-  private static final int RECORD_STEP_BYTES = 4 << 10;
 
   private final DatasetShape shape;
   private final long seed;
@@ -44,10 +39,6 @@ public final class TrainingDataset {
         throw new IllegalArgumentException(
             "bad training set: " + directories + " directories, " + shards + " shards");
       }
-      if (shardBytes < RECORD_BYTES_MAX) {
-        throw new IllegalArgumentException(
-            "a shard has at least " + RECORD_BYTES_MAX + " bytes, not " + shardBytes);
-      }
     }
   }
 
@@ -58,23 +49,7 @@ public final class TrainingDataset {
    * @param name its path relative to the dataset's directory
    * @param checksum the CRC32C of its data
    */
-  public record SampleFile(int number, String name, int bytes, int checksum) {
-    /** Returns the whole file as one part. */
-    SampleRange whole() {
-      return new SampleRange(this, 0, bytes, checksum);
-    }
-  }
-
-  /**
-   * A range of a file that is read as a unit.
-   *
-   * @param checksum the CRC32C of the range
-   */
-  public record SampleRange(SampleFile sample, int offset, int bytes, int checksum) {
-    boolean isWhole() {
-      return bytes == sample.bytes;
-    }
-  }
+  public record SampleFile(int number, String name, int bytes, int checksum) {}
 
   public TrainingDataset(long seed, DatasetShape shape) {
     this.shape = shape;
@@ -109,36 +84,6 @@ public final class TrainingDataset {
   /** Returns all files, small and large. */
   public List<SampleFile> samples() {
     return List.copyOf(samples);
-  }
-
-  /** Returns each small file as one part. */
-  public List<SampleRange> wholeSamples() {
-    return samples.subList(0, shape.samples).stream().map(SampleFile::whole).toList();
-  }
-
-  /** Returns each large file as one part. */
-  public List<SampleRange> wholeShards() {
-    return samples.subList(shape.samples, samples.size()).stream().map(SampleFile::whole).toList();
-  }
-
-  /**
-   * Splits the large files into records of 128 KiB to 1 MiB. The last record of a file may be
-   * shorter.
-   */
-  public List<SampleRange> records() {
-    Random random = new Random(~seed);
-    BenchDataGenerator content = new BenchDataGenerator(seed, BenchDataGenerator.PIECE_BYTES);
-    List<SampleRange> records = new ArrayList<>();
-    for (SampleFile shard : samples.subList(shape.samples, samples.size())) {
-      int steps = (RECORD_BYTES_MAX - RECORD_BYTES_MIN) / RECORD_STEP_BYTES + 1;
-      for (int at = 0; at < shard.bytes; ) {
-        int wanted = RECORD_BYTES_MIN + random.nextInt(steps) * RECORD_STEP_BYTES;
-        int bytes = Math.min(wanted, shard.bytes - at);
-        records.add(new SampleRange(shard, at, bytes, content.checksum(shard.number, at, bytes)));
-        at += bytes;
-      }
-    }
-    return records;
   }
 
   /** Returns the total size of all files. */

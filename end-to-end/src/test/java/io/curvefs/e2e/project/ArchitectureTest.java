@@ -85,8 +85,6 @@ class ArchitectureTest {
     "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.csi..", "io.curvefs.localcluster.."
   };
 
-  private static final String BENCH = "io.curvefs.bench..";
-
   /** Subcommands and their nested classes, as opposed to the logic that shares their packages. */
   private static final DescribedPredicate<JavaClass> COMMAND_CLASSES =
       resideInAnyPackage(COMMAND).and(nameMatching(".*Command([$].*)?"));
@@ -190,14 +188,6 @@ class ArchitectureTest {
           .resideInAPackage(METASERVER);
 
   @ArchTest
-  static final ArchRule nothingDependsOnTheBenchModule =
-      noClasses()
-          .that(resideInAPackage(OURS).and(not(resideInAnyPackage(BENCH))))
-          .should()
-          .dependOnClassesThat()
-          .resideInAnyPackage(BENCH);
-
-  @ArchTest
   static final ArchRule mountDoesNotDependOnCommands =
       noClasses()
           .that(resideInAPackage(CLIENT).and(not(resideInAnyPackage(COMMAND))))
@@ -231,11 +221,7 @@ class ArchitectureTest {
       noClasses()
           .that()
           .resideInAnyPackage(
-              "io.curvefs.cli.bench..",
-              "io.curvefs.bench.epochs..",
-              "io.curvefs.bench.crash..",
-              "io.curvefs.localcluster..",
-              "io.curvefs.cli.quickstart..")
+              "io.curvefs.cli.bench..", "io.curvefs.localcluster..", "io.curvefs.cli.quickstart..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
@@ -477,7 +463,6 @@ class ArchitectureTest {
           "io.curvefs.client.meta.lease..",
           "io.curvefs.client.mount..",
           "io.curvefs.client.state..",
-          "io.curvefs.bench.crash..",
           "io.curvefs.cli.bench..");
 
   @ArchTest
@@ -492,8 +477,7 @@ class ArchitectureTest {
                                   resideInAnyPackage(
                                       "io.curvefs.client.cli",
                                       "io.curvefs.cli.support",
-                                      "io.curvefs.cli.manual",
-                                      "io.curvefs.bench"))
+                                      "io.curvefs.cli.manual"))
                               .or(
                                   nameMatching(
                                       ".*[.](BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|VolumeFsCreateOptions)([$].*)?")))))

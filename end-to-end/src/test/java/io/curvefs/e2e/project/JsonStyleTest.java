@@ -78,8 +78,9 @@ class JsonStyleTest {
 
   @Test
   void no_source_writes_a_key_of_another_style_but_the_earlier_ones() throws IOException {
-    for (String module : List.of("command", "bench")) {
-      try (Stream<Path> files = Files.walk(Checkout.HOME.resolve(module + "/src/main/java"))) {
+    for (String sources :
+        List.of("command/src/main/java", "end-to-end/src/test/java/io/curvefs/e2e/volume/crash")) {
+      try (Stream<Path> files = Files.walk(Checkout.HOME.resolve(sources))) {
         for (Path file : files.filter(Files::isRegularFile).toList()) {
           String source = Files.readString(file);
           if (source.contains("JsonObject") || source.contains("Object> values")) {

@@ -3,14 +3,8 @@ package io.curvefs.objectstore.s3;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.embedded.EmbeddedS3Options;
-import io.curvefs.objectstore.embedded.EmbeddedS3Server;
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
 import java.lang.management.ManagementFactory;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -21,7 +15,7 @@ import java.util.stream.IntStream;
 
 /**
  * The processor time of this side for each object written and read, while the server is a process
- * of its own. A program for people: {@code bench/requests}.
+ * of its own. {@code bench/run s3-client} reads its output.
  */
 public final class RequestCost {
   private static final int PAGE_BYTES = 64 << 10;
@@ -39,50 +33,9 @@ public final class RequestCost {
     this.requests = requests;
   }
 
-  /**
-   * Arguments: a directory for the server, KiB of an object, threads, requests of a round, rounds;
-   * then perhaps the URL of another server, with a bucket named bucket.
-   */
+  /** Arguments: the server's URL, KiB of an object, threads, requests of a round, rounds. */
   public static void main(String[] args) throws Exception {
-    if (args.length == 1) {
-      serve(Path.of(args[0]));
-      return;
-    }
-    if (args.length > 5) {
-      measure(new S3Location("bucket", args[5], "us-east-1", KEYS), args);
-      return;
-    }
-    Process server =
-        new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-cp",
-                System.getProperty("java.class.path"),
-                RequestCost.class.getName(),
-                args[0])
-            .redirectError(ProcessBuilder.Redirect.INHERIT)
-            .start();
-    try (BufferedReader said =
-        new BufferedReader(
-            new InputStreamReader(server.getInputStream(), StandardCharsets.UTF_8))) {
-      measure(new S3Location("bucket", said.readLine(), "us-east-1", KEYS), args);
-    } finally {
-      server.destroy();
-      server.waitFor();
-    }
-  }
-
-  /** Until whoever started it is gone. */
-  private static void serve(Path directory) throws Exception {
-    try (EmbeddedS3Server server =
-        EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS))) {
-      System.out.println(server.endpoint());
-      while (System.in.read() >= 0) {
-        // waits
-      }
-    }
-  }
-
-  private static void measure(S3Location location, String[] args) throws Exception {
+    S3Location location = new S3Location("bucket", args[0], "us-east-1", KEYS);
     try (S3ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS)) {
       RequestCost cost =
           new RequestCost(
@@ -90,9 +43,8 @@ public final class RequestCost {
               Integer.parseInt(args[1]) << 10,
               Integer.parseInt(args[2]),
               Integer.parseInt(args[3]));
-      System.out.printf("%-6s %12s %12s%n", "round", "put, CPU ms", "get, CPU ms");
       for (int round = 1; round <= Integer.parseInt(args[4]); round++) {
-        System.out.printf("%-6d %12.3f %12.3f%n", round, cost.ofPuts(), cost.ofGets());
+        System.out.printf("%s\t%s\t%s%n", round, cost.ofPuts(), cost.ofGets());
       }
     }
   }

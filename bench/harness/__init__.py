@@ -1,0 +1,1 @@
+"""The driver and the fixture that all benchmark suites share."""

@@ -1,0 +1,61 @@
+package io.curvefs.e2e.volume.crash;
+
+import java.util.LinkedHashMap;
+import java.util.Map;
+
+/** Results of the crash test, as text or JSON. */
+public record CrashTestReport(
+    CrashTestOptions options,
+    CrashTestCounters findings,
+    SparseTruncateScenario.TruncateMeasurement truncate,
+    double seconds) {
+  /**
+   * Returns whether blocks were leaked or allocated twice, data was wrong, or fsck reported another
+   * problem.
+   */
+  public boolean hasErrors() {
+    return findings.hasErrors();
+  }
+
+  /** The JSON output. Its keys are stable; docs/internals/volumes.md explains them. */
+  public Map<String, Object> values() {
+    Map<String, Object> values = new LinkedHashMap<>();
+    values.put("leaked_blocks", findings.leakedBlocks.get());
+    values.put("double_allocated_blocks", findings.doublyAllocatedBlocks.get());
+    values.put("wrong_bytes", findings.wrongBytes.get());
+    values.put("kills", findings.kills());
+    values.put("metaserver_kills", findings.serverKills.get());
+    values.put("client_kills", findings.clientKills.get());
+    values.put("fault_point_kills", findings.deathsAt().values().stream().mapToLong(n -> n).sum());
+    values.put("fault_points", findings.deathsAt());
+    values.put("checks", findings.checks.get());
+    values.put("unsound_checks", findings.failedChecks.get());
+    values.put("fill_rounds", findings.fillRounds.get());
+    values.put("free_blocks_when_full", findings.freeBlocksWhenFull.get());
+    values.put("deleted_bytes", findings.filesBytesFreed.get());
+    values.put("backing_bytes_freed", findings.backingBytesFreed.get());
+    values.put("changes", findings.changes.get());
+    values.put("punches", findings.punches.get());
+    values.put("failed_calls", findings.failedCalls.get());
+    values.put("files_verified", findings.verified.get());
+    values.put("defrags", findings.defrags.get());
+    values.put("defrag_kills", findings.defragKills.get());
+    values.put("defragmented_files", findings.filesMoved.get());
+    values.put("sparse_gib", options.sparseGib());
+    values.put("truncate_seconds", truncate.seconds());
+    values.put("truncate_call_seconds", truncate.callSeconds());
+    values.put("truncate_entries", truncate.entries());
+    values.put("truncate_blocks", truncate.blocks());
+    values.put("quarantine_seconds", CrashTestCluster.QUARANTINE_SECONDS);
+    values.put("volume_bytes", (long) options.volumeMib() << 20);
+    values.put("seconds", seconds);
+    values.put("seed", options.seed());
+    return values;
+  }
+
+  public String text() {
+    StringBuilder text = new StringBuilder();
+    values().forEach((key, value) -> text.append("%-26s %s%n".formatted(key, value)));
+    return text.append(hasErrors() ? "WRONG: see above\n" : "nothing is wrong\n").toString();
+  }
+}
