@@ -1,6 +1,5 @@
 package io.curvefs.cache;
 
-
 /** What a read fetches if its block is not in memory; see {@link BlockCache#modeFor}. */
 public enum ReadMode {
   /** The whole block. */

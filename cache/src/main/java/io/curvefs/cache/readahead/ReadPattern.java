@@ -1,6 +1,5 @@
 package io.curvefs.cache.readahead;
 
-
 /** How a read relates to the earlier reads of its file. */
 public enum ReadPattern {
   RANDOM,

@@ -1,6 +1,5 @@
 package io.curvefs.client.meta;
 
-
 /**
  * The usage and limits of the file system.
  *

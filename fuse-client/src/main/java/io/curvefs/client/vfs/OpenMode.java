@@ -1,6 +1,5 @@
 package io.curvefs.client.vfs;
 
-
 /** The access mode of an open. */
 public enum OpenMode {
   READ,

@@ -1,6 +1,5 @@
 package io.curvefs.client.vfs;
 
-
 /**
  * The result of an open.
  *
