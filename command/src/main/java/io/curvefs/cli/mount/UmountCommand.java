@@ -14,10 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -204,8 +201,7 @@ public final class UmountCommand implements Callable<Integer> {
    * it could not be told to skip the upload.
    */
   private void awaitUnresponsiveProcess(
-      MountTable.MountEntry mounted, ProcessHandle process, Path journal)
-      throws IOException, InterruptedException, ExecutionException {
+      MountTable.MountEntry mounted, ProcessHandle process, Path journal) throws IOException {
     if (noWait) {
       process.destroy(); // SIGTERM: the data stays in the journal
       await(mounted, process, SECONDS_MAX);
@@ -361,26 +357,22 @@ public final class UmountCommand implements Callable<Integer> {
   }
 
   private static void await(MountTable.MountEntry mounted, ProcessHandle process, int secondsMax)
-      throws IOException, InterruptedException, ExecutionException {
-    CompletableFuture<ProcessHandle> end = process.onExit();
+      throws IOException {
     for (int waited = 0; waited < secondsMax; waited += NOTICE_SECONDS) {
-      try {
-        end.get(Math.min(NOTICE_SECONDS, secondsMax - waited), TimeUnit.SECONDS);
+      Duration interval = Duration.ofSeconds(Math.min(NOTICE_SECONDS, secondsMax - waited));
+      if (ProcessExitWaiter.await(process, interval)
+          || MountProcessFinder.hasExited(process)
+          || hasExitedWorker(process)) {
         return;
-      } catch (TimeoutException e) {
-        if (MountProcessFinder.hasExited(process) || hasExitedWorker(process)) {
-          return;
-        }
-        MountTable.RemainingMount other = MountTable.elsewhere(mounted).orElse(null);
-        if (other != null) {
-          throw new IOException(
-              ("%s is unmounted, but it is still mounted on %s for process %s, perhaps in a"
-                      + " container: the mount process %s exits when that mount is gone")
-                  .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()),
-              e);
-        }
-        reportStillWriting(process);
       }
+      MountTable.RemainingMount other = MountTable.elsewhere(mounted).orElse(null);
+      if (other != null) {
+        throw new IOException(
+            ("%s is unmounted, but it is still mounted on %s for process %s, perhaps in a"
+                    + " container: the mount process %s exits when that mount is gone")
+                .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()));
+      }
+      reportStillWriting(process);
     }
     throw new IOException(
         "process %s has not exited within %s s: its log shows what it is waiting for"
