@@ -3,12 +3,11 @@ package io.curvefs.e2e.cache;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
-import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
-import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Warmup;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.testing.TestSeed;
 import java.io.BufferedReader;
@@ -37,7 +36,6 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(300)
 @Tag("extended")
 class CacheClusterTest {
-  private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final String HITS = "curvefs.cache.hits{tier=memcached}";
   private static final String DISK_STORED = "curvefs.cache.bytes.stored{tier=disk}";
   private static final String MISSES = "curvefs.cache.misses{tier=memcached}";
@@ -70,16 +68,15 @@ class CacheClusterTest {
   static void mount() {
     cluster = SharedCluster.get();
     fileSystem = SharedCluster.newFileSystem();
-    writer = cluster.mount(fileSystem, "memcached_populate=all");
-    reader = cluster.mount(fileSystem, "cache_size=0");
-    without = cluster.mount(fileSystem, "nomemcached");
+    writer = cluster.unmounted(fileSystem, "memcached_populate=all");
+    reader = cluster.unmounted(fileSystem, "cache_size=0");
+    without = cluster.unmounted(fileSystem, "nomemcached");
+    Mount.mountAll(writer, reader, without);
   }
 
   @AfterAll
   static void unmount() {
-    writer.unmount();
-    reader.unmount();
-    without.unmount();
+    Mount.unmountAll(writer, reader, without);
   }
 
   @AfterEach
@@ -155,7 +152,7 @@ class CacheClusterTest {
    * @return the GETs it cost
    */
   private double epoch(Mount mount) throws IOException {
-    double before = mount.counted(GETS);
+    double before = mount.distinctGets();
     List<String> names = new ArrayList<>(contents.keySet());
     Collections.shuffle(names, new Random(SEED));
     for (String name : names) {
@@ -163,7 +160,7 @@ class CacheClusterTest {
           .as("%s, seed %d", name, SEED)
           .isEqualTo(contents.get(name));
     }
-    return mount.counted(GETS) - before;
+    return mount.distinctGets() - before;
   }
 
   private double coldEpoch(Mount mount) throws IOException {
@@ -395,7 +392,7 @@ class CacheClusterTest {
 
       String large =
           contents.keySet().stream().filter(name -> name.endsWith("large")).findAny().orElseThrow();
-      Shell.run(Checkout.CURVEFS, "warmup", "add", plain.path(large), "--pin").ok();
+      Warmup.run("add", plain.path(large), "--pin").ok();
       assertThat(plain.counted(DISK_STORED)).isGreaterThanOrEqualTo(LARGE);
     } finally {
       plain.unmount();

@@ -22,7 +22,6 @@ class DiskCacheTest {
   private static final int FILES = 24;
 
   private static final String ON_DISK = "curvefs.cache.blocks{tier=disk}";
-  private static final String GETS = "curvefs.s3.requests{verb=GET}";
 
   @Test
   void what_one_mount_reads_or_writes_all_take_from_the_cache_directories_that_they_share()
@@ -62,11 +61,11 @@ class DiskCacheTest {
 
   /** GETs that reading all of a directory costs. */
   private static double gets(Mount mount, String directory) throws IOException {
-    double before = mount.counted(GETS);
+    double before = mount.distinctGets();
     for (int i = 0; i < FILES; i++) {
       assertThat(Files.readAllBytes(mount.path(directory + "/" + i))).isEqualTo(content(i));
     }
-    return mount.counted(GETS) - before;
+    return mount.distinctGets() - before;
   }
 
   private static byte[] content(int file) {

@@ -67,14 +67,14 @@ class ImportedCacheTest {
     s3 = MemoryS3Server.start();
     objects = s3.bucket("datasets");
     cluster = SharedCluster.get();
-    importer = cluster.mount(SharedCluster.newFileSystem(Storage.BUCKET), "cache_size=0");
-    trainer = cluster.mount(importer.fileSystem(), "ro,passthrough");
+    importer = cluster.unmounted(SharedCluster.newFileSystem(Storage.BUCKET), "cache_size=0");
+    trainer = cluster.unmounted(importer.fileSystem(), "ro,passthrough");
+    Mount.mountAll(importer, trainer);
   }
 
   @AfterAll
   static void unmount() {
-    trainer.unmount();
-    importer.unmount();
+    Mount.unmountAll(trainer, importer);
     s3.close();
   }
 

@@ -35,14 +35,14 @@ class PassthroughTest {
   @BeforeAll
   static void mount() {
     new Random(5).nextBytes(SHARD);
-    writer = SharedCluster.get().mount(SharedCluster.newFileSystem());
-    trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,passthrough");
+    writer = SharedCluster.get().unmounted(SharedCluster.newFileSystem());
+    trainer = SharedCluster.get().unmounted(writer.fileSystem(), "ro,passthrough");
+    Mount.mountAll(writer, trainer);
   }
 
   @AfterAll
   static void unmount() {
-    trainer.unmount();
-    writer.unmount();
+    Mount.unmountAll(trainer, writer);
   }
 
   @Test
@@ -87,7 +87,7 @@ class PassthroughTest {
     assertThat(
             Shell.bash(
                 SharedCluster.get().directory(),
-                "find . -path '*/blocks/*' -size "
+                "find cache-* -path '*/blocks/*' -size "
                     + content.length()
                     + "c -print -exec sh -c 'echo tail >> $0' {} ';'"))
         .isNotEmpty();

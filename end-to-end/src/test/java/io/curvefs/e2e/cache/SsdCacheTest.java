@@ -3,12 +3,13 @@ package io.curvefs.e2e.cache;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
-import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Concurrently;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Warmup;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -19,7 +20,6 @@ import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
-import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -36,7 +36,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class SsdCacheTest {
-  private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final long SEED = 41;
   private static final int SERVERS = 3;
   private static final int MEMORY_MIB = 16;
@@ -100,12 +99,12 @@ class SsdCacheTest {
 
   /** Reads and compares files; returns the GETs that it cost. */
   private static double read(List<Integer> files) throws IOException {
-    double before = reader.counted(GETS);
+    double before = reader.distinctGets();
     for (int file : files) {
       byte[] read = Files.readAllBytes(reader.path("set/" + file));
       assertThat(Arrays.mismatch(read, content(file))).as("file %d", file).isEqualTo(-1);
     }
-    return reader.counted(GETS) - before;
+    return reader.distinctGets() - before;
   }
 
   @Test
@@ -118,11 +117,11 @@ class SsdCacheTest {
         writer.root(),
         "dd if=/dev/urandom of=unaligned bs=1000 seek=1 count=700 status=none;"
             + " dd if=/dev/zero of=checkpoint bs=4M count=40 status=none");
-    double before = reader.counted(GETS);
+    double before = reader.distinctGets();
 
     String read = Shell.bash(reader.root(), sums);
 
-    assertThat(reader.counted(GETS) - before).isZero();
+    assertThat(reader.distinctGets() - before).isZero();
     assertThat(writer.counted("curvefs.cache.drops{tier=memcached}")).isZero();
     assertThat(read).isEqualTo(Shell.bash(writer.root(), sums));
   }
@@ -140,12 +139,7 @@ class SsdCacheTest {
     Memcached victim = servers.get(0);
     long itemsBefore = victim.counted("curr_items");
 
-    IntStream.range(0, warmers.size())
-        .mapToObj(
-            host ->
-                CompletableFuture.runAsync(() -> warmShare(host), work -> new Thread(work).start()))
-        .toList()
-        .forEach(CompletableFuture::join);
+    Concurrently.forEach(List.of(0, 1, 2), SsdCacheTest::warmShare);
 
     List<Integer> order = new ArrayList<>(IntStream.range(0, FILES).boxed().toList());
     Collections.shuffle(order, new Random(SEED));
@@ -168,8 +162,6 @@ class SsdCacheTest {
 
   private static void warmShare(int host) {
     String share = (host + 1) + "/" + warmers.size();
-    Shell.run(
-            Checkout.CURVEFS, "warmup", "add", warmers.get(host).path("set"), "--distribute", share)
-        .ok();
+    Warmup.run("add", warmers.get(host).path("set"), "--distribute", share).ok();
   }
 }

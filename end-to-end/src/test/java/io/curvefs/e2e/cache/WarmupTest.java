@@ -32,7 +32,6 @@ import tools.jackson.databind.json.JsonMapper;
 @Timeout(300)
 @Tag("extended")
 class WarmupTest {
-  private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final String CHECKSUMS = "find . -type f -print0 | sort -z | xargs -0 md5sum";
 
   /** Of {@link #small}. */
@@ -57,17 +56,20 @@ class WarmupTest {
     String cache = "cache_dir=" + cluster.directory().resolve("cache-of-two");
     mount =
         cluster.mount(
-            SharedCluster.newFileSystem(), cache, "attr_timeout=3600", "entry_timeout=3600");
+            SharedCluster.newFileSystem(),
+            cache,
+            "attr_timeout=3600",
+            "entry_timeout=3600",
+            "open_cache=3600");
     Shell.bash(mount.root(), "chmod 775 ."); // before another could remember what it was
-    readOnly = cluster.mount(mount.fileSystem(), cache, "ro", "allow_other");
-    small = cluster.mount(mount.fileSystem(), "cache_size=" + CACHE_BYTES, "memory_cache=16M");
+    readOnly = cluster.unmounted(mount.fileSystem(), cache, "ro", "allow_other");
+    small = cluster.unmounted(mount.fileSystem(), "cache_size=" + CACHE_BYTES, "memory_cache=16M");
+    Mount.mountAll(readOnly, small);
   }
 
   @AfterAll
   static void stop() {
-    mount.unmount();
-    readOnly.unmount();
-    small.unmount();
+    Mount.unmountAll(mount, readOnly, small);
   }
 
   private static Shell.Result warmup(Object... arguments) {
@@ -119,9 +121,9 @@ class WarmupTest {
     double before = mount.counted(Mount.METADATA);
     assertThat(Shell.bash(tree, "ls -lR | wc -l").strip()).isNotEqualTo("0");
     assertThat(mount.counted(Mount.METADATA) - before).as("requests of ls -lR").isZero();
-    double gets = mount.counted(GETS);
+    double gets = mount.distinctGets();
     String warm = Shell.bash(tree, CHECKSUMS);
-    assertThat(mount.counted(GETS) - gets).as("objects of reading everything").isZero();
+    assertThat(mount.distinctGets() - gets).as("objects of reading everything").isZero();
     assertThat(mount.counted("curvefs.warmup.files{outcome=cached}") - cached).isEqualTo(303);
 
     JsonNode check = json(warmup("check", tree, "--json").ok());
@@ -142,12 +144,12 @@ class WarmupTest {
     String read = "for f in *; do dd if=$f of=/dev/null bs=1M iflag=direct status=none; done";
     Shell.bash(tree, read);
     Shell.bash(tree, read);
-    assertThat(diskless.counted(GETS)).isEqualTo(3);
+    assertThat(diskless.distinctGets()).isEqualTo(3);
 
     warmup("evict", tree).ok();
 
     Shell.bash(tree, read);
-    assertThat(diskless.counted(GETS)).isEqualTo(6);
+    assertThat(diskless.distinctGets()).isEqualTo(6);
     diskless.unmount();
   }
 
@@ -208,11 +210,11 @@ class WarmupTest {
     String checksums = Shell.bash(filled("large", random(8, 2 << 10)), CHECKSUMS);
     Path tree = small.path("large");
     small.dropCaches();
-    double gets = small.counted(GETS);
+    double gets = small.distinctGets();
     Shell.Result refused = warmup("add", tree);
     assertThat(refused.exit()).isEqualTo(1);
     assertThat(refused.err()).contains("the disk cache can take 8.0 MiB", "--force");
-    assertThat(small.counted(GETS) - gets).isZero();
+    assertThat(small.distinctGets() - gets).isZero();
 
     Shell.Result forced = warmup("add", tree, "--force");
     assertThat(forced.exit()).as("some cannot be cached").isEqualTo(1);
@@ -273,9 +275,9 @@ class WarmupTest {
       Shell.Result end = warmup("status", job, "--mount", mount.root(), "--watch");
       assertThat(end.exit()).as(end.out() + end.err()).isZero();
       assertThat(end.out()).contains("cached 16 files");
-      double gets = mount.counted(GETS);
+      double gets = mount.distinctGets();
       assertThat(Shell.bash(tree, CHECKSUMS)).isEqualTo(checksums);
-      assertThat(mount.counted(GETS) - gets).isZero();
+      assertThat(mount.distinctGets() - gets).isZero();
     }
   }
 
@@ -378,9 +380,9 @@ class WarmupTest {
     warmup("status", jobs.get(0), "--mount", mount.root(), "--watch").ok();
     warmup("status", jobs.get(1), "--mount", readOnly.root(), "--watch").ok();
 
-    double gets = mount.counted(GETS) + readOnly.counted(GETS);
+    double gets = mount.distinctGets() + readOnly.distinctGets();
     assertThat(Shell.bash(readOnly.path("two"), CHECKSUMS)).isEqualTo(Shell.bash(tree, CHECKSUMS));
-    assertThat(mount.counted(GETS) + readOnly.counted(GETS) - gets).isZero();
+    assertThat(mount.distinctGets() + readOnly.distinctGets() - gets).isZero();
   }
 
   private static void awaitFinished(String path) {
@@ -453,9 +455,9 @@ class WarmupTest {
       assertThat(check.at("/tiers/disk/files").asInt()).isZero();
       gets = 0;
       for (Mount host : hosts) {
-        gets -= host.counted(GETS);
+        gets -= host.distinctGets();
         assertThat(Shell.bash(host.root(), CHECKSUMS)).isEqualTo(checksums);
-        gets += host.counted(GETS);
+        gets += host.distinctGets();
       }
       assertThat(gets).as("what another has fetched is not fetched again").isZero();
       warmup("evict", first.root(), "--storage", "both").ok();
@@ -490,10 +492,10 @@ class WarmupTest {
     assertThat(warmed.out()).contains("cached 1000000 files", "failed 0, skipped 0");
     assertThat(mount.counted(Mount.METADATA) - before)
         .isLessThan(2 * (1_000_000 / 2048.0 + 5) + 20);
-    double gets = mount.counted(GETS);
+    double gets = mount.distinctGets();
     Shell.bash(
         mount.path("huge"),
         "for i in $(seq 0 1000 999999); do test \"$(cat $i)\" = $i || exit 1; done");
-    assertThat(mount.counted(GETS) - gets).isZero();
+    assertThat(mount.distinctGets() - gets).isZero();
   }
 }

@@ -41,8 +41,9 @@ class LeaderKillTest {
   static void start() {
     cluster = new Cluster(3);
     cluster.createFileSystem("three");
-    mount = cluster.mount("three");
-    impatient = cluster.mount("three", "meta_timeout=3", "attr_timeout=0");
+    mount = cluster.unmounted("three");
+    impatient = cluster.unmounted("three", "meta_timeout=3", "attr_timeout=0");
+    Mount.mountAll(mount, impatient);
   }
 
   @AfterAll

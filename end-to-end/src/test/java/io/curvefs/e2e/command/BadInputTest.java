@@ -2,6 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
@@ -14,18 +15,23 @@ import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What users get wrong: one line that names the thing and the remedy. */
-@Timeout(120)
+@Timeout(300)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class BadInputTest {
   private static Cluster cluster;
   private static String fileSystem;
@@ -95,7 +101,8 @@ class BadInputTest {
   }
 
   private String options(String more) {
-    return "mount_wait=5,cache_dir="
+    return (more.contains("mount_wait") ? "" : "mount_wait=120,")
+        + "cache_dir="
         + own.resolve("cache")
         + ",log_file="
         + own.resolve("log")
@@ -125,7 +132,7 @@ class BadInputTest {
 
   @Test
   void mounting_from_metaservers_that_do_not_answer() {
-    assertThat(mountError("127.0.0.1:1/" + fileSystem, dir, ""))
+    assertThat(mountError("127.0.0.1:1/" + fileSystem, dir, ",mount_wait=1"))
         .contains("127.0.0.1:1", "is it running?");
   }
 
@@ -250,11 +257,13 @@ class BadInputTest {
   }
 
   @Test
+  @Order(Integer.MAX_VALUE)
   void asking_metaservers_that_do_not_answer() {
     assertThat(askingNobody.join().oneLineError()).contains("127.0.0.1:1", "is it running?");
   }
 
   @Test
+  @Order(Integer.MAX_VALUE)
   void asking_from_a_host_without_a_network_card() {
     assertThat(withoutNetwork.join().oneLineError()).contains("127.0.0.1:1");
   }
@@ -341,6 +350,12 @@ class BadInputTest {
       Shell.bash(dir, "rm -rf s3/bucket");
       assertThat(mountError(spec, point, "")).contains("bucket", "does not exist");
     }
-    assertThat(mountError(spec, point, "")).contains(endpoint, "endpoint");
+    Await.until( // on a busy host, the short wait may already end at the metaserver
+        "an error that names the endpoint",
+        Duration.ofMinutes(2),
+        () -> {
+          String error = mountError(spec, point, ",mount_wait=1");
+          return error.contains(endpoint) && error.contains("endpoint");
+        });
   }
 }

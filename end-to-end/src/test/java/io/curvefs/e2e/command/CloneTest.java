@@ -59,8 +59,9 @@ class CloneTest {
   @BeforeAll
   static void mount() {
     cluster = SharedCluster.get();
-    one = cluster.mount(SharedCluster.newFileSystem(Storage.BUCKET));
-    other = cluster.mount(one.fileSystem());
+    one = cluster.unmounted(SharedCluster.newFileSystem(Storage.BUCKET));
+    other = cluster.unmounted(one.fileSystem());
+    Mount.mountAll(one, other);
     uuid =
         JsonMapper.shared()
             .readTree(cluster.fs("info", one.fileSystem(), "--json").ok().out())
@@ -70,8 +71,7 @@ class CloneTest {
 
   @AfterAll
   static void unmount() {
-    one.unmount();
-    other.unmount();
+    Mount.unmountAll(one, other);
   }
 
   private static Set<Path> objects() {

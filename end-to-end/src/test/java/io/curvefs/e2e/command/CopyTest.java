@@ -17,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -270,7 +271,7 @@ class CopyTest {
     Shell.bash(local, "echo a > a; truncate -s 65M b; echo end >> b; tar cf all.tar a b");
     Path copy = Files.createDirectory(mount.path("killed"));
     Process process =
-        new ProcessBuilder(Checkout.CURVEFS.toString(), "copy", "-", copy.toString())
+        Checkout.process(List.of(Checkout.CURVEFS.toString(), "copy", "-", copy.toString()))
             .redirectError(ProcessBuilder.Redirect.INHERIT)
             .start();
     try (OutputStream in = process.getOutputStream()) {

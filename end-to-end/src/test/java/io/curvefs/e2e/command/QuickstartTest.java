@@ -6,6 +6,7 @@ import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.ProcessLogs;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,6 +30,7 @@ class QuickstartTest {
 
   @AfterEach
   void stop() throws IOException {
+    ProcessLogs.collect(directory);
     Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge");
     Files.deleteIfExists(mount);
     Files.delete(directory);

@@ -41,14 +41,14 @@ class QuotaTest {
   @BeforeAll
   static void mount() {
     SharedCluster.get().createFileSystem(Storage.BUCKET, "quotas", "--trash", "1d");
-    one = SharedCluster.get().mount("quotas");
-    other = SharedCluster.get().mount("quotas");
+    one = SharedCluster.get().unmounted("quotas");
+    other = SharedCluster.get().unmounted("quotas");
+    Mount.mountAll(one, other);
   }
 
   @AfterAll
   static void unmount() {
-    one.unmount();
-    other.unmount();
+    Mount.unmountAll(one, other);
   }
 
   private static JsonNode json(Shell.Result result) {

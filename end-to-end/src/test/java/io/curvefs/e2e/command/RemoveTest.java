@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
@@ -37,19 +38,19 @@ class RemoveTest {
   @BeforeAll
   static void mount() {
     cluster = SharedCluster.get();
-    one = cluster.mount(SharedCluster.newFileSystem(), "entry_timeout=600", "attr_timeout=600");
-    other = cluster.mount(one.fileSystem());
+    one = cluster.unmounted(SharedCluster.newFileSystem(), "entry_timeout=600", "attr_timeout=600");
+    other = cluster.unmounted(one.fileSystem());
+    Mount.mountAll(one, other);
   }
 
   @AfterAll
   static void unmount() {
-    one.unmount();
-    other.unmount();
+    Mount.unmountAll(one, other);
   }
 
   private static Shell.Result remove(Object... arguments) {
-    return Shell.run(
-        Stream.concat(Stream.of(Checkout.CURVEFS, "remove"), Stream.of(arguments)).toArray());
+    return InProcessCommand.curvefs(
+        Stream.concat(Stream.of("remove"), Stream.of(arguments)).toArray());
   }
 
   @Test

@@ -6,15 +6,19 @@ import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
-import io.curvefs.e2e.fixture.ServerCounters;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
@@ -22,20 +26,33 @@ import tools.jackson.databind.json.JsonMapper;
 /** {@code curvefs trash} beside a mount. */
 @Tag("volumes")
 @Timeout(300)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class TrashTest {
   private static final Duration FREED_MAX = Duration.ofSeconds(60);
 
-  private final Cluster cluster = SharedCluster.get();
+  private static Cluster cluster;
+  private static Mount mount;
+
+  @BeforeAll
+  static void mount() {
+    cluster = SharedCluster.get();
+    cluster.createFileSystem("trash", "--trash", "7d");
+    mount = cluster.mount("trash");
+  }
+
+  @AfterAll
+  static void unmount() {
+    mount.unmount();
+  }
 
   private static JsonNode json(Shell.Result result) {
     return JsonMapper.shared().readTree(result.ok().out());
   }
 
   @Test
+  @Order(Integer.MAX_VALUE) // it turns the trash off
   void a_removed_tree_comes_back_and_what_is_let_go_frees_its_space() throws IOException {
-    String name = "trash";
-    cluster.createFileSystem(name, "--trash", "7d");
-    Mount mount = cluster.mount(name);
+    String name = mount.fileSystem();
     Shell.bash(
         mount.root(),
         """
@@ -49,9 +66,7 @@ class TrashTest {
         rm -r tree
         """
             .formatted(name));
-    double entries = ServerCounters.raftEntries(cluster);
     Files.delete(mount.path("note"));
-    assertThat(ServerCounters.raftEntries(cluster) - entries).as("entries of an unlink").isOne();
 
     JsonNode listed = json(cluster.trash("list", name, "--json"));
     assertThat(listed.findValuesAsString("path")).containsExactly("/note", "/tree");
@@ -87,14 +102,11 @@ class TrashTest {
                     .noneMatch(
                         object ->
                             object.toString().contains(info.at("/uuid").asString() + "/data/")));
-    mount.unmount();
   }
 
   @Test
   void restore_says_how_to_undo_only_the_last_removal() {
-    String name = "trash-since";
-    cluster.createFileSystem(name, "--trash", "7d");
-    Mount mount = cluster.mount(name);
+    String name = mount.fileSystem();
     Shell.bash(
         mount.root(),
         "for d in a b; do mkdir $d; touch $d/{old,new}; done; rm */old; sleep 1.1; rm -r a b");
@@ -112,15 +124,12 @@ class TrashTest {
         .contains("is not a time such as");
     assertThat(cluster.trash("restore", name, "/b", "--since", "5 minutes ago").ok().out())
         .contains("restored 1 files");
-    mount.unmount();
   }
 
   /** By the command itself: what Java makes of arguments depends on the locale. */
   @Test
   void a_name_that_is_not_utf_8_comes_back() {
-    String name = "trash-names";
-    cluster.createFileSystem(name, "--trash", "7d");
-    Mount mount = cluster.mount(name);
+    String name = mount.fileSystem();
     Shell.bash(
         mount.root(),
         """
@@ -131,6 +140,5 @@ class TrashTest {
         ls $'d\\xe9/gbk\\xd6\\xd0' $'d\\xe9/\\xc3\\xbc'
         """
             .formatted(Checkout.CURVEFS, name, cluster.addresses()));
-    mount.unmount();
   }
 }

@@ -78,8 +78,9 @@ class ReplacedPathTest {
   @BeforeAll
   static void mount() {
     fileSystem = SharedCluster.newFileSystem();
-    writer = SharedCluster.get().mount(fileSystem);
-    reader = SharedCluster.get().mount(fileSystem);
+    writer = SharedCluster.get().unmounted(fileSystem);
+    reader = SharedCluster.get().unmounted(fileSystem);
+    Mount.mountAll(writer, reader);
   }
 
   /** Directories near the root go to other Raft groups than their parents, in transactions. */
@@ -90,7 +91,7 @@ class ReplacedPathTest {
     AtomicInteger trees = new AtomicInteger();
     Await.until( // the first trees may precede the leases of their groups
         "six trees of 50 files with at most 60 lookups",
-        Duration.ofSeconds(20),
+        Duration.ofMinutes(2),
         () -> {
           double before = alone.counted(lookups);
           for (int tree = 0; tree < 6; tree++) {

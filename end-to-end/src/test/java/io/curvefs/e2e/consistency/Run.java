@@ -7,6 +7,7 @@ import static java.util.stream.Collectors.toList;
 import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Concurrently;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -67,7 +68,7 @@ final class Run implements AutoCloseable {
   /** Mounts on all hosts and creates the files and directories that workers expect. */
   void mount() {
     report(fileSystem + " on " + configs);
-    configs.forEach(this::mount);
+    Concurrently.forEach(configs, this::mount);
     workers.run(client(hosts().get(0)), "setup");
   }
 

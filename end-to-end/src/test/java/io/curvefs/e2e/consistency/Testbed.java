@@ -5,6 +5,8 @@ import static java.util.stream.Collectors.joining;
 
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Concurrently;
+import io.curvefs.e2e.fixture.ProcessLogs;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.localcluster.DirectoryTrees;
@@ -53,7 +55,7 @@ final class Testbed implements AutoCloseable {
     try {
       metaservers.forEach(host -> servers.put(host, metaserver(host)));
       servers.put(STORE, store());
-      servers.values().forEach(Node::start);
+      Concurrently.forEach(servers.values(), Node::start);
     } catch (RuntimeException | AssertionError e) {
       close();
       throw e;
@@ -148,6 +150,7 @@ final class Testbed implements AutoCloseable {
   public void close() {
     servers.values().forEach(Node::kill);
     network.close();
+    ProcessLogs.collect(directory);
     if (keepFiles) {
       System.out.println("logs and histories are in " + directory);
       return;

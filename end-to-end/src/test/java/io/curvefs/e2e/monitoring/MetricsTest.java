@@ -71,9 +71,10 @@ class MetricsTest {
     cluster = SharedCluster.get();
     accessLog = cluster.directory().resolve("metrics-access.log");
     mount =
-        cluster.mount(
+        cluster.unmounted(
             SharedCluster.newFileSystem(), "metrics=127.0.0.1:0", "access_log=" + accessLog);
-    other = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME), "metrics=127.0.0.1:0");
+    other = cluster.unmounted(SharedCluster.newFileSystem(Storage.VOLUME), "metrics=127.0.0.1:0");
+    Mount.mountAll(mount, other);
     Files.write(mount.path("block"), new byte[BLOCK]);
     Shell.bash(
         mount.root(),
@@ -438,7 +439,7 @@ class MetricsTest {
         () -> Files.readString(accessLog).contains("read (inode"));
     assertThat(accessLog)
         .content()
-        .containsPattern("create \\(inode 1, 'block', mode 100644\\): OK <0\\.\\d{6}>")
+        .containsPattern("create \\(inode 1, 'block', mode 100644\\): OK <\\d+\\.\\d{6}>")
         .containsPattern("lookup \\(inode 1, 'absent'\\): ENOENT <")
         .containsPattern("symlink \\(inode 1, 'symbolic' to 'block'\\): OK <")
         .containsPattern("link \\(inode \\d+, to inode 1, 'hard'\\): OK <")

@@ -72,6 +72,8 @@ class IdMappedMountTest {
 
   private static Mount mount;
 
+  @TempDir Path logs;
+
   @BeforeAll
   static void mount() {
     Mount created = SharedCluster.get().unmounted(SharedCluster.newFileSystem(), "idmap");
@@ -180,8 +182,7 @@ class IdMappedMountTest {
 
   /** As in a rollout of the mounter, the old worker cannot identify the new one. */
   @Test
-  void a_worker_in_another_pid_namespace_takes_over_and_trusts_no_thread_id(@TempDir Path logs)
-      throws IOException {
+  void a_worker_in_another_pid_namespace_takes_over_and_trusts_no_thread_id() throws IOException {
     String fileSystem = SharedCluster.newFileSystem();
     Mount taken = SharedCluster.get().mount(fileSystem, "idmap");
     Files.writeString(taken.path("a"), "data\n");

@@ -28,7 +28,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
-import tools.jackson.databind.json.JsonMapper;
 
 /** File systems and mounts from beginning to end, by the commands that users have. */
 @Timeout(300)
@@ -50,16 +49,6 @@ class LifeTest {
     mount.unmount();
   }
 
-  /** Objects of a file system in the bucket. */
-  private static List<Path> objects(String fileSystem) {
-    String uuid =
-        JsonMapper.shared()
-            .readTree(cluster.fs("info", fileSystem, "--json").ok().out())
-            .get("uuid")
-            .asString();
-    return cluster.objects().stream().filter(path -> path.toString().contains(uuid)).toList();
-  }
-
   @Test
   @OnBuckets("it counts objects; VolumeCommandsTest has the life of volumes")
   void a_file_system_is_created_shown_refused_while_mounted_and_deleted_with_its_objects()
@@ -71,7 +60,7 @@ class LifeTest {
     assertThat(cluster.fs("info", "life").ok().out())
         .contains(Cluster.BUCKET, own.root().toString());
     assertThat(cluster.fs("info", "life", "--json").ok().out()).contains("\"mount_point\"");
-    List<Path> objects = objects("life");
+    List<Path> objects = cluster.objects("life");
     assertThat(objects).hasSize(1 + 2);
 
     assertThat(cluster.fs("delete", "life", "--yes").oneLineError())
@@ -88,12 +77,12 @@ class LifeTest {
   @OnBuckets("it counts objects, and nothing is compacted; VolumeTest counts blocks")
   void objects_that_are_deleted_truncated_overwritten_or_compacted_go() throws IOException {
     String fileSystem = mount.fileSystem();
-    int before = objects(fileSystem).size();
+    int before = cluster.objects(fileSystem).size();
     for (int i = 0; i < 6; i++) {
       Files.write(mount.path("f" + i), new byte[5 << 20]);
     }
     Shell.bash(mount.root(), "head -c 10M /dev/urandom > over");
-    assertThat(objects(fileSystem)).hasSize(before + 6 * 2 + 3);
+    assertThat(cluster.objects(fileSystem)).hasSize(before + 6 * 2 + 3);
 
     Shell.bash(
         mount.root(),
@@ -105,12 +94,12 @@ class LifeTest {
         for i in $(seq 100); do echo line $i >> log; done
         """);
     int left = before + 1 + 2 + 3; // of f0, f5 and the overwritten one
-    Await.until("the objects' end", SOON, () -> objects(fileSystem).size() < left + 60);
+    Await.until("the objects' end", SOON, () -> cluster.objects(fileSystem).size() < left + 60);
     assertThat(mount.path("log")).hasContent(lines(100));
     mount.dropCaches();
     assertThat(mount.path("log")).hasContent(lines(100));
     Shell.bash(mount.root(), "cmp over ../again; rm log");
-    Await.until("all that is hidden", SOON, () -> objects(fileSystem).size() == left);
+    Await.until("all that is hidden", SOON, () -> cluster.objects(fileSystem).size() == left);
   }
 
   private static String lines(int count) {

@@ -6,6 +6,7 @@ import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
@@ -18,9 +19,10 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A mount does not belong to whoever made it. */
 class MountDetachmentTest {
+  @TempDir Path directory;
+
   @Test
-  void it_has_no_signals_or_locks_of_its_maker_and_lasts_until_nobody_uses_it(
-      @TempDir Path directory) throws IOException {
+  void it_has_no_signals_or_locks_of_its_maker_and_lasts_until_nobody_uses_it() throws IOException {
     Cluster cluster = SharedCluster.get();
     Path root = Files.createDirectory(directory.resolve("mount"));
     String said =
@@ -44,7 +46,7 @@ class MountDetachmentTest {
           .isEqualTo(Long.toString(MountSupervisor.of(process).orElseThrow().pid()));
       Shell.run("flock", "-n", directory.resolve("lock"), "true").ok();
 
-      assertThat(Shell.run(Checkout.CURVEFS, "umount", "--lazy", root).ok().err())
+      assertThat(InProcessCommand.curvefs("umount", "--lazy", root).ok().err())
           .contains("in use")
           .doesNotContain("writing");
       assertThat(inUse).isEmpty();

@@ -149,8 +149,10 @@ class RestartedKernelCacheTest {
   @EnumSource
   void a_reader_gets_no_zeros_for_data_that_another_host_has_truncated(Storage storage)
       throws IOException {
-    Mount here = SharedCluster.get().mount(SharedCluster.newFileSystem(storage));
-    Mount there = SharedCluster.get().mount(here.fileSystem());
+    boolean usesWriter = storage == Storage.CHOSEN;
+    Mount there =
+        usesWriter ? writer : SharedCluster.get().mount(SharedCluster.newFileSystem(storage));
+    Mount here = SharedCluster.get().mount(there.fileSystem());
     long offset = 8L << 30; // beyond the extents that an open fetches
     for (int round = 0; round < 5; round++) {
       try (RandomAccessFile file = new RandomAccessFile(there.path("f" + round).toFile(), "rw");
@@ -169,7 +171,9 @@ class RestartedKernelCacheTest {
       }
     }
     here.unmount();
-    there.unmount();
+    if (!usesWriter) {
+      there.unmount();
+    }
   }
 
   private static void beginAndAwaitBlocked(Python program, String call) {

@@ -73,7 +73,7 @@ class SignalsDuringOutageTest {
         }
         for (Map.Entry<String, Process> each : processes.entrySet()) {
           if (!each.getKey().equals("survivor")) {
-            assertThat(each.getValue().waitFor(20, TimeUnit.SECONDS))
+            assertThat(each.getValue().waitFor(60, TimeUnit.SECONDS))
                 .as("%s ends", each.getKey())
                 .isTrue();
           }

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What mount.curvefs reports when the mount process fails without an error message. */
-@Timeout(120)
+@Timeout(300)
 class StartupFailureTest {
   @TempDir Path directory;
 

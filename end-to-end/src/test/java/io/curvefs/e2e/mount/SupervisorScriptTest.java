@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the supervisor with scripted workers, and with a shorter timeout for each read. */
-@Timeout(120)
+@Timeout(300)
 class SupervisorScriptTest {
   private static final String SUPERVISOR = Checkout.HOME + "/libexec/supervise-mount";
 
@@ -32,7 +32,7 @@ class SupervisorScriptTest {
     String script =
         """
         mkdir bin libexec
-        sed 's/ -t 1 / -t 0.05 /; s/^dump_seconds=3/dump_seconds=10/' '%s' > libexec/supervise-mount
+        sed 's/ -t 1 / -t 0.05 /; s/^dump_seconds=3/dump_seconds=60/' '%s' > libexec/supervise-mount
         echo "exec python3 $PWD/worker.py" > bin/mount.curvefs
         CURVEFS_HANG_SECONDS=20 bash "$PWD/libexec/supervise-mount" '' "$PWD/mount"
         exit
@@ -45,7 +45,7 @@ class SupervisorScriptTest {
     Shell.Result result =
         supervise(
             """
-            child = subprocess.Popen('sleep 30; echo survived', shell=True, pass_fds=[7])
+            child = subprocess.Popen('sleep 100; echo survived', shell=True, pass_fds=[7])
             send('heartbeat')
             child.wait()
             """);

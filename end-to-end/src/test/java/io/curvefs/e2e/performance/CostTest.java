@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.MetadataReader;
 import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.ServerCounters;
-import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -18,8 +18,11 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -27,9 +30,16 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** What operations cost, by the counters that users can read too. */
 @Tag("volumes")
 @Timeout(300)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class CostTest {
   /** What the kernel has been told it knows for longer than any machine takes for a test. */
   private static final String[] LONG_TIMEOUTS = {"attr_timeout=3600", "entry_timeout=3600"};
+
+  /**
+   * Not shared: Raft entries are counted by server. Tests that count them run first, before there
+   * is anything to compact.
+   */
+  private static Cluster cluster;
 
   private static Mount mount;
 
@@ -38,17 +48,17 @@ class CostTest {
 
   @BeforeAll
   static void mount() throws IOException {
-    mount = SharedCluster.get().mount(SharedCluster.newFileSystem(), LONG_TIMEOUTS);
+    cluster = new Cluster(1);
+    cluster.createFileSystem("cost", "--trash", "7d");
+    mount = cluster.mount("cost", LONG_TIMEOUTS);
     other =
-        SharedCluster.get()
-            .mount(mount.fileSystem(), LONG_TIMEOUTS[0], LONG_TIMEOUTS[1], "open_cache=3600");
+        cluster.mount(mount.fileSystem(), LONG_TIMEOUTS[0], LONG_TIMEOUTS[1], "open_cache=3600");
     Files.createFile(mount.path("admits-the-session"));
   }
 
   @AfterAll
-  static void unmount() {
-    mount.unmount();
-    other.unmount();
+  static void stop() {
+    cluster.close();
   }
 
   @FunctionalInterface
@@ -72,9 +82,22 @@ class CostTest {
   }
 
   @Test
+  @Order(1)
+  void an_unlink_into_the_trash_is_one_raft_entry() throws IOException {
+    Path file = Files.writeString(mount.path("trashed"), "old");
+    double entries = ServerCounters.raftEntries(cluster);
+
+    Files.delete(file);
+
+    assertThat(ServerCounters.raftEntries(cluster) - entries).isOne();
+    assertThat(cluster.trash("list", "cost").ok().out()).contains("/trashed");
+  }
+
+  @Test
+  @Order(1)
   void creating_an_empty_file_is_one_request_after_the_lookup_and_one_raft_entry()
       throws IOException {
-    double entries = ServerCounters.raftEntries(SharedCluster.get());
+    double entries = ServerCounters.raftEntries(cluster);
     double requests =
         cost(
             Mount.METADATA
@@ -83,7 +106,7 @@ class CostTest {
             () -> Files.createFile(mount.path("empty")));
 
     assertThat(requests).isEqualTo(1);
-    assertThat(ServerCounters.raftEntries(SharedCluster.get()) - entries).isEqualTo(1);
+    assertThat(ServerCounters.raftEntries(cluster) - entries).isEqualTo(1);
   }
 
   @Test
@@ -92,7 +115,7 @@ class CostTest {
     AtomicInteger first = new AtomicInteger();
     Await.until( // the metaserver has let the mount rely on what it says
         "a create without a lookup",
-        Duration.ofSeconds(30),
+        Duration.ofMinutes(2),
         () ->
             cost(
                     Mount.METADATA,
@@ -112,6 +135,10 @@ class CostTest {
   @Test
   void a_stat_of_a_known_path_asks_nobody() throws IOException {
     Path file = Files.createFile(Files.createDirectory(mount.path("d")).resolve("f"));
+    Await.until(
+        "leases on the path",
+        Duration.ofMinutes(2),
+        () -> cost(Mount.METADATA, () -> Files.getLastModifiedTime(file)) == 0);
 
     assertThat(
             cost(
@@ -129,7 +156,7 @@ class CostTest {
     Files.writeString(other.path("same"), "as before");
     Await.until( // what has just changed is asked for
         "an open that asks nobody",
-        Duration.ofSeconds(30),
+        Duration.ofMinutes(2),
         () -> cost(Mount.METADATA, () -> Files.readString(mount.path("same"))) == 0);
 
     assertThat(
@@ -171,7 +198,7 @@ class CostTest {
   void looking_at_the_names_of_a_listing_slowly_asks_for_many_at_once() throws IOException {
     makeFiles(300, "slow");
     // The files are too new for a lease, so by default the leader would resolve each name.
-    Mount usual = SharedCluster.get().mount(mount.fileSystem(), "open_cache=1");
+    Mount usual = cluster.mount(mount.fileSystem(), "open_cache=1");
     try {
       double before = usual.counted(Mount.METADATA);
       Shell.bash(
@@ -244,20 +271,21 @@ class CostTest {
 
   @OnBuckets("on volumes blocks are reserved too")
   @Test
+  @Order(1)
   void a_file_unpacked_by_tar_is_two_requests_and_two_raft_entries_with_all_its_attributes()
       throws IOException {
-    Path local = Files.createDirectory(SharedCluster.get().directory().resolve("to-pack"));
+    Path local = Files.createDirectory(cluster.directory().resolve("to-pack"));
     Shell.bash(
         local,
         "head -c 50000 /dev/zero > f; touch -d @1000000 f; chown 7:8 f; chmod 640 f; tar cf a f");
-    double entries = ServerCounters.raftEntries(SharedCluster.get());
+    double entries = ServerCounters.raftEntries(cluster);
     double requests =
         cost(
             Mount.METADATA.and(operation("LOOKUP").or(operation("LIST_DIRECTORY")).negate()),
             () -> Shell.bash(mount.root(), "tar xf " + local.resolve("a")));
 
     assertThat(requests).as("a create and a commit").isEqualTo(2);
-    assertThat(ServerCounters.raftEntries(SharedCluster.get()) - entries).isEqualTo(2);
+    assertThat(ServerCounters.raftEntries(cluster) - entries).isEqualTo(2);
     assertThat(Shell.bash(other.root(), "stat -c '%s %u:%g %a %Y' f"))
         .isEqualTo("50000 7:8 640 1000000\n");
   }

@@ -55,15 +55,16 @@ class ReadRequestCountTest {
 
   @BeforeAll
   static void mount() {
-    writer = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    writer = SharedCluster.get().unmounted(SharedCluster.newFileSystem());
     reader =
-        SharedCluster.get().mount(writer.fileSystem(), "attr_timeout=3600", "entry_timeout=3600");
+        SharedCluster.get()
+            .unmounted(writer.fileSystem(), "attr_timeout=3600", "entry_timeout=3600");
+    Mount.mountAll(writer, reader);
   }
 
   @AfterAll
   static void unmount() {
-    writer.unmount();
-    reader.unmount();
+    Mount.unmountAll(writer, reader);
   }
 
   @BeforeEach

@@ -24,7 +24,6 @@ class StreamingTest {
   private static final int MIB = 1 << 20;
   private static final int BLOCKS = 32;
   private static final String RECEIVED = "curvefs.s3.bytes.received";
-  private static final String GETS = "curvefs.s3.requests{verb=GET}";
 
   /** Reads many files in turn, a sample of each, as the workers of a data loader do together. */
   private static final String STREAMS =
@@ -127,14 +126,14 @@ class StreamingTest {
   @ValueSource(strings = {"forward", "backward", "ascending", "shuffled"})
   void a_mapped_model_is_fetched_in_whole_blocks_ahead_of_its_page_faults(String order) {
     mount.dropCaches();
-    double gets = mount.counted(GETS);
+    double gets = mount.distinctGets();
     double bytes = mount.counted(RECEIVED);
 
     assertThat(Shell.run("python3", "-c", MAPPED, mount.path("model"), order).ok().out())
         .isEqualTo(checksum);
 
     // Until a run is recognised, its first megabyte is fetched in ranges of 64 KiB or more.
-    assertThat(mount.counted(GETS) - gets).isBetween((double) BLOCKS, BLOCKS + 48.0);
+    assertThat(mount.distinctGets() - gets).isBetween((double) BLOCKS, BLOCKS + 48.0);
     assertThat((mount.counted(RECEIVED) - bytes) / (BLOCKS * 4 * MIB)).isLessThanOrEqualTo(1.1);
   }
 }

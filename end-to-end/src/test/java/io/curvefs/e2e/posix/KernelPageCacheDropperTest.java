@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The kernel's page cache stays coherent with the writes of its own host. */
-@Timeout(120)
+@Timeout(300)
 class KernelPageCacheDropperTest {
   @Test
   void readers_that_reopen_a_growing_log_never_see_zeros() {

@@ -61,14 +61,14 @@ class LinuxEdgeCasesTest {
   @BeforeAll
   static void mount() {
     String fileSystem = SharedCluster.newFileSystem();
-    here = SharedCluster.get().mount(fileSystem);
-    there = SharedCluster.get().mount(fileSystem, "attr_timeout=0", "entry_timeout=0");
+    here = SharedCluster.get().unmounted(fileSystem);
+    there = SharedCluster.get().unmounted(fileSystem, "attr_timeout=0", "entry_timeout=0");
+    Mount.mountAll(here, there);
   }
 
   @AfterAll
   static void unmount() {
-    here.unmount();
-    there.unmount();
+    Mount.unmountAll(here, there);
   }
 
   @BeforeEach

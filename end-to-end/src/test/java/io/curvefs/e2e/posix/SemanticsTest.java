@@ -24,8 +24,9 @@ class SemanticsTest {
   @Test
   void two_mounts_do_what_the_examples_of_the_page_show() throws IOException {
     String fileSystem = SharedCluster.newFileSystem();
-    Mount here = SharedCluster.get().mount(fileSystem);
-    Mount there = SharedCluster.get().mount(fileSystem);
+    Mount here = SharedCluster.get().unmounted(fileSystem);
+    Mount there = SharedCluster.get().unmounted(fileSystem);
+    Mount.mountAll(here, there);
     List<String> examples =
         Files.readString(Checkout.HOME.resolve("docs/semantics.md"))
             .lines()
@@ -44,7 +45,6 @@ class SemanticsTest {
     }
 
     assertThat(seen).isNotEmpty().isEqualTo(examples);
-    here.unmount();
-    there.unmount();
+    Mount.unmountAll(here, there);
   }
 }

@@ -102,7 +102,7 @@ class WorkloadTest {
         """
         mkdir java && cd java && mkdir -p src out
         for i in $(seq 30); do echo "class C$i { int f() { return $i; } }" > src/C$i.java; done
-        javac -d out src/*.java && [ "$(ls out | wc -l)" = 30 ] && jar cf c.jar -C out . && jar tf c.jar > /dev/null
+        javac -J-XX:TieredStopAtLevel=1 -d out src/*.java && [ "$(ls out | wc -l)" = 30 ] && jar cf c.jar -C out . && jar tf c.jar > /dev/null
         """);
   }
 

@@ -12,6 +12,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -23,29 +25,41 @@ class ExamplesTest {
   private static final Pattern EPOCH =
       Pattern.compile("epoch \\d: (\\d+) images, .*, checksum ([0-9a-f]{8})");
 
+  private static Mount mount;
+
   @TempDir private Path local;
+
+  @BeforeAll
+  static void mount() {
+    mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
+  }
+
+  @AfterAll
+  static void unmount() {
+    mount.unmount();
+  }
 
   @Test
   void an_image_folder_is_warmed_and_read_in_every_epoch_as_it_was_written() {
-    Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
     Path images = mount.path("images");
     Path original = local.resolve("images");
     run("make_dataset.py", original, "--classes", 3, "--images", 20);
     Shell.run("cp", "-r", original, images).ok();
     mount.dropCaches();
+    double gets = mount.distinctGets();
 
     List<String> expected = epochs(run("train.py", original, "--epochs", 1));
     List<String> epochs = epochs(run("job.sh", images, "--epochs", 2, "--workers", 2));
 
     assertThat(expected).singleElement().asString().startsWith("60 images");
     assertThat(epochs).containsExactly(expected.get(0), expected.get(0));
-    assertThat(mount.distinctGets()).as("S3 GETs: one for each image, of the warmup").isEqualTo(60);
-    mount.unmount();
+    assertThat(mount.distinctGets() - gets)
+        .as("S3 GETs: one for each image, of the warmup")
+        .isEqualTo(60);
   }
 
   @Test
   void several_workers_stream_every_sample_of_the_shards_in_every_epoch() {
-    Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
     Path shards = mount.path("shards");
     Path original = local.resolve("shards");
     for (Path directory : List.of(original, shards)) {
@@ -57,7 +71,6 @@ class ExamplesTest {
 
     assertThat(expected).hasSize(2).allMatch(epoch -> epoch.contains(": 60 samples, checksum "));
     assertThat(streamed(shards, 3)).isEqualTo(expected);
-    mount.unmount();
   }
 
   @Test
@@ -74,20 +87,17 @@ class ExamplesTest {
             "-r",
             requirements)
         .ok();
-    var fileSystem = SharedCluster.newFileSystem();
-    Mount writer = SharedCluster.get().mount(fileSystem);
-    Mount reader = SharedCluster.get().mount(fileSystem);
+    Mount reader = SharedCluster.get().mount(mount.fileSystem());
 
-    checkpoint("save", writer.path("run"), 9);
-    String saved = checkpoint("save", writer.path("run"), 10);
-    assertThat(writer.path("run").toFile().list())
+    checkpoint("save", mount.path("run"), 9);
+    String saved = checkpoint("save", mount.path("run"), 10);
+    assertThat(mount.path("run").toFile().list())
         .containsExactlyInAnyOrder("step-000000009.safetensors", "step-000000010.safetensors");
-    Files.writeString(writer.path("run/.step-000000011.safetensors.0.tmp"), "interrupted");
+    Files.writeString(mount.path("run/.step-000000011.safetensors.0.tmp"), "interrupted");
 
     assertThat(saved).startsWith("step-000000010.safetensors: 2 tensors, checksum ");
     assertThat(checkpoint("load", reader.path("run"), 0)).isEqualTo(saved);
     reader.unmount();
-    writer.unmount();
   }
 
   /** The lines of two epochs, without their throughput. */

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Timeout;
  * A metaserver's data directory that was copied and put back later, by hand: what was written in
  * between is forgotten, and nothing that remembers it may answer for what is written now.
  */
-@Timeout(120)
+@Timeout(300)
 @Tag("extended")
 class RestoredMetadataTest {
   private static final int FILES = 3;

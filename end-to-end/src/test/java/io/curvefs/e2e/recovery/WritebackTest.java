@@ -3,8 +3,8 @@ package io.curvefs.e2e.recovery;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
-import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
@@ -137,7 +137,7 @@ class WritebackTest {
         assertThat(Files.readAllBytes(in(other).resolve(name))).as("elsewhere: " + name).isEmpty();
       }
       String refused =
-          Shell.run(Checkout.CURVEFS, "umount", "--wait-max", "3", mount.root()).oneLineError();
+          InProcessCommand.curvefs("umount", "--wait-max", "1", mount.root()).oneLineError();
       assertThat(refused).contains("still mounted", "13 files", "--no-wait");
       assertThat(mount.isMounted()).isTrue();
     } finally {
@@ -195,7 +195,7 @@ class WritebackTest {
     try {
       written = writeFiles(in(mount), 10);
       ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
-      Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
+      Shell.Result left = InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
       assertThat(left.err()).contains("bytes remain in");
       assertThat(process.isAlive()).isFalse();
       assertThat(mount.log()).contains("the next mount of this file system on this host");
@@ -236,7 +236,7 @@ class WritebackTest {
   void without_a_metaserver_umount_leaves_the_journal_when_it_is_told_to() throws IOException {
     unmountAlone(
         (mount, process) -> {
-          Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
+          Shell.Result left = InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
           assertThat(left.err()).contains("bytes remain in");
           assertThat(process.isAlive()).isFalse();
         });
@@ -247,11 +247,10 @@ class WritebackTest {
       throws IOException {
     unmountAlone(
         (mount, process) -> {
-          Shell.Result ended =
-              Shell.run(Checkout.CURVEFS, "umount", "--wait-max", "3", mount.root());
+          Shell.Result ended = InProcessCommand.curvefs("umount", "--wait-max", "1", mount.root());
           assertThat(ended.exit()).as("exit; err: %s", ended.err()).isNotZero();
           assertThat(ended.err())
-              .contains("5 files", "are not in the object store after 3 s", "--no-wait");
+              .contains("5 files", "are not in the object store after 1 s", "--no-wait");
           assertThat(process.isAlive()).isTrue();
           process.destroy();
           Mount.awaitEnd(process);

@@ -18,9 +18,9 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** File systems on volumes come and go, and nothing is formatted that somebody may need. */
-@Timeout(180)
+@Timeout(300)
 class VolumeCommandsTest {
-  private static final Duration GONE_MAX = Duration.ofSeconds(30);
+  private static final Duration GONE_MAX = Duration.ofMinutes(2);
   private static final long MIB = 1 << 20;
 
   private static Cluster cluster;

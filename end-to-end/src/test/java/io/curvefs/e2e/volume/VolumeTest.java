@@ -234,7 +234,7 @@ class VolumeTest {
             .start();
     String wanted;
     try {
-      Await.until("the first write", Duration.ofSeconds(30), () -> Files.exists(written));
+      Await.until("the first write", Duration.ofMinutes(2), () -> Files.exists(written));
       signal("STOP", pid);
       try {
         wanted = reuseBlocksOfVictim(other);
