@@ -35,6 +35,8 @@ class VolumeCrashTest {
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",
             "-Dcurvefs.home=" + Checkout.HOME,
+            // Several modules have a logback-test.xml, and Logback would warn on standard output.
+            "-Dlogback.statusListenerClass=ch.qos.logback.core.status.NopStatusListener",
             "--class-path=" + System.getProperty("java.class.path"),
             CrashTestCommand.class.getName(),
             "--json",
