@@ -24,6 +24,7 @@ public final class KernelCacheTracker implements FileDataListener {
   private final InodeMap<CachedVersions> versions;
 
   private final Object lengthLock = new Object();
+  private final OpenFileLengths lengths = new OpenFileLengths();
 
   private volatile @Nullable StalePageListener stalePageListener;
   private volatile boolean mayHaveUntrackedPages;
@@ -62,6 +63,10 @@ public final class KernelCacheTracker implements FileDataListener {
    */
   void assumeUntrackedPages() {
     mayHaveUntrackedPages = true;
+  }
+
+  OpenFileLengths lengths() {
+    return lengths;
   }
 
   CachedVersions versionsOf(InodeId inode) {
@@ -156,6 +161,7 @@ public final class KernelCacheTracker implements FileDataListener {
 
   @Override
   public void changedLocally(InodeId inode, long dataVersion) {
+    lengths.changedLocally(inode, dataVersion);
     versions.update(
         inode,
         before ->
@@ -202,7 +208,8 @@ public final class KernelCacheTracker implements FileDataListener {
 
   /**
    * Records an open at this version. The kernel drops older pages only when it receives the
-   * response, so other opens must not keep pages until {@link #recordFirstUse} is called.
+   * response, so other opens must not keep pages until {@link #recordFirstUse} is called. Blocks if
+   * another host has extended a file that was already open.
    */
   CacheValidity recordOpen(Attributes attributes) {
     long version = attributes.dataVersion();
@@ -214,6 +221,7 @@ public final class KernelCacheTracker implements FileDataListener {
           found[0] = before;
           return before.pages >= version ? null : new CachedVersions(before.length, NONE);
         });
+    lengths.onOpened(attributes, found[0].length == version);
     return new CacheValidity(found[0].length == version, found[0].pages >= version);
   }
 
@@ -241,6 +249,7 @@ public final class KernelCacheTracker implements FileDataListener {
    * version.
    */
   void recordInvalidation(Attributes attributes) {
+    lengths.onPagesDropped(attributes);
     long version = attributes.dataVersion();
     versions.update(attributes.id(), before -> new CachedVersions(version, version));
   }

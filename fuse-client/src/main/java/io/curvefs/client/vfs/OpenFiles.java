@@ -288,6 +288,7 @@ final class OpenFiles {
   private synchronized SharedFileState acquire(InodeId inode, int generation, boolean writable) {
     SharedFileState shared = files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id)));
     shared.handles++;
+    kernelCache.lengths().add(inode);
     shared.generation = Math.max(shared.generation, generation);
     if (writable && shared.dirty == null) {
       DirtyFileRecord dirty = new DirtyFileRecord(state, inode, shared.staleLength::onDataLost);
@@ -500,6 +501,7 @@ final class OpenFiles {
         SharedFileState shared = files.get(inode);
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
+          kernelCache.lengths().remove(inode);
           if (shared.dirty != null) {
             shared.dirty.close();
           }

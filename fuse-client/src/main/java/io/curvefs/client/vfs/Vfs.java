@@ -147,6 +147,10 @@ public final class Vfs {
     return xattrs;
   }
 
+  public OpenFileLengths lengths() {
+    return kernelCache.lengths();
+  }
+
   public FileLocks locks() {
     return locks;
   }

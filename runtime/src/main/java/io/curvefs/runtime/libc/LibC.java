@@ -73,6 +73,8 @@ public interface LibC {
 
   long readv(int descriptor, long vector, int count);
 
+  long writev(int descriptor, long vector, int count);
+
   long write(int descriptor, long buffer, long count);
 
   long write(int descriptor, @In byte[] buffer, long count);

@@ -187,6 +187,7 @@ final class FuseOperations {
     if (noOpen) {
       pages.await();
     }
+    vfs.lengths().beforeReply(found);
     if (found.id().equals(vfs.root())) {
       replies.rootEntry(request, found);
     } else {
@@ -301,6 +302,7 @@ final class FuseOperations {
     if (noOpen) {
       pages.await();
     }
+    vfs.lengths().beforeReply(found);
     return found;
   }
 
@@ -314,7 +316,13 @@ final class FuseOperations {
       vfs.attributes().clearSetuidBits(set, replies.credentials(request));
     }
     vfs.attributes().set(set);
-    replies.attributes(request, vfs.attributes().get(requests.inode(inode)));
+    Attributes after = vfs.attributes().get(requests.inode(inode));
+    if (set.hasLength()) {
+      vfs.lengths().onTruncated(after);
+    } else {
+      vfs.lengths().beforeReply(after);
+    }
+    replies.attributes(request, after);
   }
 
   private void statfs(long request, long inode) throws IOException {
@@ -467,6 +475,7 @@ final class FuseOperations {
       boolean appends = (FuseReplies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
       long at = appends ? vfs.writes().appendOffset(handle, offset) : offset;
       written = vfs.writes().write(handle, at, data);
+      vfs.lengths().onWritten(requests.inode(inode), offset + written);
       if (appends) {
         vfs.writes().onAppended(handle, offset + written, at + written);
       }

@@ -5,6 +5,7 @@ import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.vfs.OpenFileLengths;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.NativeMemory;
@@ -115,6 +116,14 @@ public final class JnrFuseMount {
     vfs.setAttributeInvalidator(inode -> kernel.invalidateAttributes(inode.value()));
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
+    } else {
+      vfs.lengths()
+          .setKernel(
+              new OpenFileLengths.Kernel(
+                  pages,
+                  pages::await,
+                  (inode, length) ->
+                      pages.await(inode, kernel.raiseLength(inode.value(), length))));
     }
     vfs.trees()
         .setKernel(

@@ -6,6 +6,7 @@ import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.libc.NativeThreads;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -25,6 +26,7 @@ import java.util.concurrent.Executors;
 final class KernelNotifier {
   private static final int INVAL_INODE = 2;
   private static final int INVAL_ENTRY = 3;
+  private static final int STORE = 4;
   private static final int RESEND = 7;
 
   /** FUSE_INT_REQ_BIT: turns the id of a request into the id of its interrupt. */
@@ -48,6 +50,7 @@ final class KernelNotifier {
 
   private void runIsolated(Runnable work) {
     write(-1, message(RESEND, 0, 0)); // loads the classes that sending needs
+    LibC.INSTANCE.writev(-1, 0, 0);
     NativeThreads.keepOnlyDescriptor(connection.notificationDescriptor());
     work.run();
   }
@@ -87,6 +90,38 @@ final class KernelNotifier {
    */
   void dropPages(long kernelInode) {
     writeIsolated(inodeMessage(kernelInode, 0));
+  }
+
+  /**
+   * Raises a file's cached length, which the kernel does for a store of the last byte. It ignores
+   * an empty store, so the byte is announced but given a null address: the kernel sets the length
+   * first, waits for a read of that page, and then fails the copy with EFAULT, leaving the page as
+   * it was.
+   */
+  CompletableFuture<?> raiseLength(long kernelInode, long length) {
+    ByteBuffer store =
+        message(STORE, 0, 3 * Long.BYTES + 1)
+            .putLong(kernelInode)
+            .putLong(length - 1)
+            .putInt(1)
+            .putInt(0)
+            .flip();
+    int vectorBytes = 4 * Long.BYTES; // two of struct iovec: base, length
+    long vector = NativeMemory.allocate(vectorBytes + (long) store.limit());
+    NativeMemory.buffer(vector, vectorBytes + store.limit())
+        .order(ByteOrder.nativeOrder())
+        .putLong(vector + vectorBytes)
+        .putLong(store.limit())
+        .putLong(0)
+        .putLong(1)
+        .put(store);
+    int descriptor = connection.notificationDescriptor();
+    return CompletableFuture.runAsync(
+        () -> {
+          LibC.INSTANCE.writev(descriptor, vector, 2);
+          NativeMemory.free(vector);
+        },
+        isolatedThreads);
   }
 
   /** Invalidates a directory entry. Waits for the kernel's lock of the directory. */

@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.vfs.StalePageListener;
@@ -8,6 +9,7 @@ import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.LinkedHashSet;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
@@ -103,16 +105,37 @@ final class PageInvalidator implements StalePageListener, AutoCloseable {
     notifyAll();
   }
 
-  /** Waits, with a timeout, until all pages marked stale so far have been invalidated. */
-  void await() {
-    if (pending > 0 && !awaitPending()) {
-      timeouts.increment();
-      log.warn(
-          "the kernel has not dropped the pages of inode {} within {} s, because I/O on them is"
-              + " still in flight; programs may read stale pages until it has",
-          current,
-          TimeUnit.NANOSECONDS.toSeconds(WAIT_NANOS_MAX));
+  /**
+   * Waits, with a timeout, until all pages marked stale so far have been invalidated.
+   *
+   * @return false after a timeout
+   */
+  @CanIgnoreReturnValue
+  boolean await() {
+    boolean isDone = pending == 0 || awaitPending();
+    if (!isDone) {
+      reportTimeout(current);
     }
+    return isDone;
+  }
+
+  /** Waits, with the same timeout, for another notification that needs the lock of a page. */
+  void await(InodeId inode, CompletableFuture<?> notification) {
+    if (!notification
+        .thenApply(sent -> true)
+        .completeOnTimeout(false, WAIT_NANOS_MAX, TimeUnit.NANOSECONDS)
+        .join()) {
+      reportTimeout(inode);
+    }
+  }
+
+  private void reportTimeout(@Nullable InodeId inode) {
+    timeouts.increment();
+    log.warn(
+        "the kernel has not dropped the pages of inode {} within {} s, because I/O on them is"
+            + " still in flight; programs may read stale pages until it has",
+        inode,
+        TimeUnit.NANOSECONDS.toSeconds(WAIT_NANOS_MAX));
   }
 
   private synchronized boolean awaitPending() {
