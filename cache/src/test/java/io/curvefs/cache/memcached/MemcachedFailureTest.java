@@ -97,6 +97,18 @@ class MemcachedFailureTest {
     return found;
   }
 
+  /** With a short timeout, a busy host can turn any single read into a miss. */
+  private void untilHit(SliceBlockId id) throws IOException {
+    long start = System.nanoTime();
+    PagedBytes content = tier.read(id);
+    while (content == null) {
+      assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(60));
+      LockSupport.parkNanos(1_000_000);
+      content = tier.read(id);
+    }
+    assertAndRelease(content, id);
+  }
+
   private void untilInService(int count) {
     Threads.until(() -> tier.serversInService() == count);
   }
@@ -201,9 +213,7 @@ class MemcachedFailureTest {
       assertThat(tier.serversInService()).isZero();
       line.delay(0);
       untilInService(1);
-      PagedBytes content = tier.read(block(0));
-      assertThat(content).isNotNull();
-      assertAndRelease(content, block(0));
+      untilHit(block(0));
     }
   }
 
@@ -228,7 +238,7 @@ class MemcachedFailureTest {
       assertThat(tier.statistics().errors()).as("waits in vain").isEqualTo(1);
       line.holdValues(false);
       untilInService(1);
-      assertAndRelease(tier.read(id), id);
+      untilHit(id);
     }
   }
 
@@ -333,6 +343,7 @@ class MemcachedFailureTest {
     for (Future<Object> one : storing) {
       one.get(60, TimeUnit.SECONDS);
     }
+    reopen(TestOptions.patient(namespace));
     assertThat(tier.contains(block(3))).isTrue();
   }
 

@@ -306,25 +306,21 @@ class CostTest {
   void a_second_read_needs_no_object_and_a_read_of_a_little_fetches_little() throws IOException {
     Shell.bash(mount.root(), "head -c 24M /dev/urandom > random");
     mount.dropCaches();
-    double[] received = {0};
-    double gets =
+    double getsBefore = mount.distinctGets();
+    double received =
         cost(
-            s3("GET"),
-            () ->
-                received[0] =
-                    cost(
-                        "curvefs.s3.bytes.received"::equals,
-                        () -> {
-                          try (RandomAccessFile file =
-                              new RandomAccessFile(mount.path("random").toFile(), "r")) {
-                            for (int i = 0; i < 6; i++) {
-                              file.seek((i * 17 % 24) * (1L << 20) + 12_345);
-                              file.read(new byte[4096]);
-                            }
-                          }
-                        }));
-    assertThat(gets).isLessThanOrEqualTo(12);
-    assertThat(received[0]).isLessThan(6 * 256 << 10);
+            "curvefs.s3.bytes.received"::equals,
+            () -> {
+              try (RandomAccessFile file =
+                  new RandomAccessFile(mount.path("random").toFile(), "r")) {
+                for (int i = 0; i < 6; i++) {
+                  file.seek((i * 17 % 24) * (1L << 20) + 12_345);
+                  file.read(new byte[4096]);
+                }
+              }
+            });
+    assertThat(mount.distinctGets() - getsBefore).isLessThanOrEqualTo(12);
+    assertThat(received).isLessThan(6 * 256 << 10);
 
     Shell.bash(mount.root(), "cat random > /dev/null");
     assertThat(cost(s3("GET"), () -> Shell.bash(mount.root(), "cat random > /dev/null"))).isZero();

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -35,6 +36,17 @@ class BucketClientCacheTest {
 
   private static FileSystem in(ObjectStoreConfig store) {
     return FileSystem.newBuilder().setName("train").setUuid(UUID).setObjectStore(store).build();
+  }
+
+  /** Loads the client's and server's classes outside the 5-second timeout of a bucket probe. */
+  @BeforeAll
+  static void loadClasses(@TempDir Path directory) throws Exception {
+    try (EmbeddedS3Server server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "old"));
+        BucketClientCache buckets = new BucketClientCache()) {
+      ObjectStore store = buckets.of(in(at(server.endpoint(), "old")));
+      store.putAndWait("first", List.of(ByteBuffer.allocate(1)));
+      assertThat(store.list("", null, 1).objects()).hasSize(1);
+    }
   }
 
   @Test
