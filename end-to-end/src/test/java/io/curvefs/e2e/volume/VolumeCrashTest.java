@@ -19,7 +19,6 @@ import tools.jackson.databind.ObjectMapper;
 
 /** Fills, changes and empties a volume while metaservers and mounts are killed. */
 @Tag("long")
-@Tag("long-volumes")
 class VolumeCrashTest {
   private static final int KILLS = 8;
 

@@ -4,6 +4,7 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MutationSender.MutationCall;
 import io.curvefs.client.meta.MutationSender.MutationResult;
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -157,6 +158,19 @@ public final class NamespaceMutator {
     cache.expire(previous.child());
   }
 
+  private MutationResult removeName(InodeId parent, MutateRequest.Builder request)
+      throws ErrorCodeException {
+    long start = System.nanoTime();
+    try {
+      return changes.changeOnce(parent, request);
+    } finally {
+      KernelNameTracker kernelNames = meta.kernelNames();
+      if (kernelNames != null) {
+        kernelNames.onRemoval(System.nanoTime() - start);
+      }
+    }
+  }
+
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
@@ -164,7 +178,7 @@ public final class NamespaceMutator {
         mutateEntry(
             parent,
             name,
-            () -> removing(known, () -> changes.changeOnce(parent, mutation().setUnlink(unlink))));
+            () -> removing(known, () -> removeName(parent, mutation().setUnlink(unlink))));
     changed(parent, name, null, changed);
     expireRemoved(known);
     cache.putMutatedParent(changed);
@@ -177,8 +191,7 @@ public final class NamespaceMutator {
     LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutationResult changed =
-        mutateEntry(
-            parent, name, () -> changes.changeOnce(parent, mutation().setRemoveDir(remove)));
+        mutateEntry(parent, name, () -> removeName(parent, mutation().setRemoveDir(remove)));
     changed(parent, name, null, changed);
     expireRemoved(known);
     cache.putMutatedParent(changed);
@@ -270,7 +283,7 @@ public final class NamespaceMutator {
     MutateRequest.Builder mutation = request.apply(rename);
     MutationResult changed = null;
     try {
-      changed = removing(replaced, () -> changes.changeOnce(parent, mutation));
+      changed = removing(replaced, () -> removeName(parent, mutation));
       if (!mutation.hasExchange()) {
         expireRemoved(replaced);
       }

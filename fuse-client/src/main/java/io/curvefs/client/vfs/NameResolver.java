@@ -31,11 +31,13 @@ public final class NameResolver {
   public static final Duration RETRY_PERIOD = Duration.ofSeconds(10);
 
   /**
-   * Names are pinned only in a directory that has been unchanged for this long, so that changes in
-   * an active directory do not wait. Consistency depends neither on this period nor on the wall
-   * clock.
+   * Names are pinned in a directory that has been unchanged for this long, so that changes in an
+   * active directory do not wait. Consistency depends neither on this period nor on the wall clock.
    */
   private static final long QUIET_SECONDS = 10;
+
+  /** A subdirectory of this age is pinned in any directory, because it may lead to a dataset. */
+  private static final long QUIET_SUBDIRECTORY_SECONDS = 60;
 
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
@@ -165,21 +167,25 @@ public final class NameResolver {
         options.entryTimeout().compareTo(KernelNameTracker.TIMEOUT_MAX) < 0
             ? options.entryTimeout()
             : KernelNameTracker.TIMEOUT_MAX;
-    boolean mayPin = !pinned.isZero() && isQuiet(parent, now);
+    Attributes leased = namespace.leasedAttributes(parent);
+    boolean isQuiet = leased != null && age(leased, now) > QUIET_SECONDS;
     return (name, child) -> {
       Duration unleased =
           noOpen ? options.entryTimeout() : options.unleasedNameTimeout(child.isRegular());
       if (!unleased.isZero()) {
         return !isRetryPeriod() || namespace.isLeased(parent, name) ? unleased : Duration.ZERO;
       }
-      return mayPin && namespace.pinName(parent, name, child.id()) ? pinned : Duration.ZERO;
+      boolean mayPin =
+          isQuiet || (child.isDirectory() && age(child, now) > QUIET_SUBDIRECTORY_SECONDS);
+      return mayPin && !pinned.isZero() && namespace.pinName(parent, name, child.id())
+          ? pinned
+          : Duration.ZERO;
     };
   }
 
   /** A change time far in the future comes from a host with a wrong clock. */
-  private boolean isQuiet(InodeId directory, Timestamp now) {
-    Attributes leased = namespace.leasedAttributes(directory);
-    return leased != null && Math.abs(now.getSeconds() - leased.ctimeSeconds()) > QUIET_SECONDS;
+  private static long age(Attributes inode, Timestamp now) {
+    return Math.abs(now.getSeconds() - inode.ctimeSeconds());
   }
 
   /**

@@ -225,6 +225,20 @@ class PinnedNamesTest {
     assertThat(reader.requests("LOOKUP")).isEqualTo(before);
   }
 
+  @Test
+  void an_old_subdirectory_is_pinned_while_its_parent_keeps_changing() throws Exception {
+    String dataset = directoryInAnotherGroup();
+    WritebackFixture.awaitThat(
+        "a timeout",
+        () -> {
+          writer
+              .vfs
+              .attributes()
+              .set(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0755));
+          return timeout(reader, dataset, 100).equals(SECOND);
+        });
+  }
+
   @ParameterizedTest
   @CsvSource({
     "1,1,0,true,0,0",

@@ -146,7 +146,7 @@ public final class MetadataRaftGroup {
     InodeChange change =
         beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
     return proposeWithRecallTimeout(
-            uncached(leader, change, mutation),
+            nameDelay(leader, change, mutation),
             () ->
                 leadership == leader
                     ? proposeUnleased(leader, time, mutation)
@@ -159,14 +159,14 @@ public final class MetadataRaftGroup {
   }
 
   /**
-   * Proposes part of a transaction once its inodes are {@link #uncached}. If that takes too long,
-   * returns CONFLICT so that the transaction releases its locks and retries; the recalls continue
-   * meanwhile.
+   * Proposes part of a transaction once the leases on its inodes are recalled. If that takes too
+   * long, or a name is still cached by a kernel, returns CONFLICT so that the transaction releases
+   * its locks and retries; the recalls continue meanwhile.
    */
   private static CompletableFuture<Outcome> proposeWithRecallTimeout(
-      CompletableFuture<@Nullable Void> uncached, Supplier<CompletableFuture<Outcome>> propose) {
-    return uncached
-        .thenApply(free -> true)
+      CompletableFuture<Long> nameDelay, Supplier<CompletableFuture<Outcome>> propose) {
+    return nameDelay
+        .thenApply(nanos -> nanos == 0)
         .completeOnTimeout(false, RECALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
   }
@@ -233,7 +233,8 @@ public final class MetadataRaftGroup {
       InodeChange change,
       long lease,
       Supplier<CompletableFuture<Outcome>> propose) {
-    return uncached(leader, change, mutation)
+    return nameDelay(leader, change, mutation)
+        .thenCompose(MetadataRaftGroup::elapse)
         .thenCompose(free -> propose.get())
         .whenComplete(
             (outcome, failure) -> {
@@ -247,39 +248,43 @@ public final class MetadataRaftGroup {
                     outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
   }
 
-  private CompletableFuture<@Nullable Void> uncached(
+  private CompletableFuture<Long> nameDelay(
       LeaderState leader, InodeChange change, MutationOrBuilder mutation) {
     SessionId changer =
         mutation.hasRequest() ? new SessionId(mutation.getRequest().getSession()) : null;
-    return uncached(leader, change, mutation.getFileSystem(), mutation.getEffectsList(), changer);
+    return nameDelay(leader, change, mutation.getFileSystem(), mutation.getEffectsList(), changer);
   }
 
   /**
-   * Completes when the leases on a change's inodes are recalled, and no kernel but the changer's
-   * caches a name that the change removes.
+   * Completes when the leases on a change's inodes are recalled, with the nanoseconds for which a
+   * kernel other than the changer's may still cache a name that the change removes.
    */
-  private CompletableFuture<@Nullable Void> uncached(
+  private CompletableFuture<Long> nameDelay(
       LeaderState leader,
       InodeChange change,
       int fileSystem,
       List<Effect> effects,
       @Nullable SessionId changer) {
     List<InodeId> losingName = ChangedInodes.losingName(effects);
-    if (losingName.isEmpty()) {
-      return change.recalled();
-    }
     return change
         .recalled()
-        .thenCompose(
+        .thenApply(
             recalled -> {
-              long nanos = leader.kernelNames().nanosLeft(fileSystem, losingName, changer);
-              if (nanos == 0) {
-                return change.recalled();
+              long nanos =
+                  losingName.isEmpty()
+                      ? 0
+                      : leader.kernelNames().nanosLeft(fileSystem, losingName, changer);
+              if (nanos > 0) {
+                kernelNameWaits.increment();
               }
-              kernelNameWaits.increment();
-              return new CompletableFuture<@Nullable Void>()
-                  .completeOnTimeout(null, nanos, TimeUnit.NANOSECONDS);
+              return nanos;
             });
+  }
+
+  private static CompletableFuture<Long> elapse(long nanos) {
+    return nanos == 0
+        ? CompletableFuture.completedFuture(nanos)
+        : new CompletableFuture<Long>().completeOnTimeout(nanos, nanos, TimeUnit.NANOSECONDS);
   }
 
   private static InodeChange beginTransactionPart(
@@ -317,7 +322,7 @@ public final class MetadataRaftGroup {
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(
-            uncached(leader, change, prepare.getFileSystem(), prepare.getEffectsList(), changer),
+            nameDelay(leader, change, prepare.getFileSystem(), prepare.getEffectsList(), changer),
             () ->
                 leader.isPrepared(prepare.getId())
                     ? proposeUnleased(leader, time, prepare)

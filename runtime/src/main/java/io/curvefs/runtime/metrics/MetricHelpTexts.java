@@ -104,6 +104,7 @@ final class MetricHelpTexts {
       curvefs.group.inodes Inodes in the group; 0 unless this server leads it.
       curvefs.group.bytes Bytes of the files in the group; 0 unless this server leads it.
       curvefs.group.open.files Files that some mount holds open; 0 unless this server leads.
+      curvefs.group.name.waits Attempts to rename or remove a name that another kernel cached.
       curvefs.group.garbage.rows Rows whose objects are to be deleted, up to 10,000; leader only.
       curvefs.group.orphans Unlinked files that may be open, up to 10,000; leader only.
       curvefs.space.total.bytes Space on volumes that the group holds; leader only.

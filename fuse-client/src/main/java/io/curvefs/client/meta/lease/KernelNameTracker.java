@@ -22,6 +22,9 @@ public final class KernelNameTracker {
   /** Includes a margin, because Linux starts a timeout only when the caller runs again. */
   public static final long LIFETIME_NANOS = TIMEOUT_MAX.plusSeconds(1).toNanos();
 
+  /** See {@link #onRemoval}. */
+  private static final long PAUSE_NANOS = 10 * LIFETIME_NANOS;
+
   private final LongSupplier nanoTime;
   private final int generationSizeMax;
 
@@ -29,6 +32,7 @@ public final class KernelNameTracker {
   private final long inherited;
 
   private volatile Generation generation;
+  private volatile long pausedUntil;
 
   /**
    * The deadlines that were added within one lifetime after {@code start}, and those of the
@@ -45,6 +49,7 @@ public final class KernelNameTracker {
   public KernelNameTracker(LongSupplier nanoTime, int sizeMax, boolean hasPredecessor) {
     long now = nanoTime.getAsLong();
     this.nanoTime = nanoTime;
+    this.pausedUntil = now;
     this.generationSizeMax = sizeMax / 2;
     this.inherited = hasPredecessor ? now + LIFETIME_NANOS : now;
     this.generation = new Generation(now - 2 * LIFETIME_NANOS, Map.of(), Map.of());
@@ -53,16 +58,27 @@ public final class KernelNameTracker {
   /**
    * Records that the kernel may be about to get a name of this inode.
    *
-   * @return false if the tracker is full; the kernel must then not cache the name
+   * @return false if the tracker is full or paused; the kernel must then not cache the name
    */
   public boolean add(InodeId inode) {
     long now = nanoTime.getAsLong();
     Generation latest = now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
-    if (latest.current.size() >= generationSizeMax) {
+    if (pausedUntil - now > 0 || latest.current.size() >= generationSizeMax) {
       return false;
     }
     latest.current.merge(inode, now + LIFETIME_NANOS, Math::max);
     return true;
+  }
+
+  /**
+   * Pauses pinning if a removal or rename by this mount took so long that it may have waited for
+   * another kernel. Hosts that delete one tree together would otherwise wait for each other's
+   * listing in every directory.
+   */
+  public void onRemoval(long durationNanos) {
+    if (durationNanos > TIMEOUT_MAX.toNanos()) {
+      pausedUntil = nanoTime.getAsLong() + PAUSE_NANOS;
+    }
   }
 
   private synchronized Generation rotate(long now) {

@@ -30,6 +30,18 @@ class KernelNameTrackerTest {
   }
 
   @Test
+  void a_removal_that_has_waited_pauses_pinning() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
+    tracker.onRemoval(1_000_000);
+    assertThat(tracker.add(new InodeId(1))).isTrue();
+    tracker.onRemoval(KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(2))).isFalse();
+    assertThat(tracker.millisLeft(new InodeId(1))).isPositive();
+    now.addAndGet(10 * KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(2))).isTrue();
+  }
+
+  @Test
   void a_full_tracker_refuses_names_until_earlier_ones_expire() {
     KernelNameTracker tracker = new KernelNameTracker(now::get, 2, false);
     assertThat(tracker.add(new InodeId(1))).isTrue();
