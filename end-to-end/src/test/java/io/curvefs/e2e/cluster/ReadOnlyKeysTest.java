@@ -9,6 +9,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.e2e.fixture.Warmup;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.io.IOException;
@@ -16,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -27,6 +29,14 @@ import org.rocksdb.RocksDBException;
 @Timeout(300)
 class ReadOnlyKeysTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+  /**
+   * Loads RocksDB as a metaserver does, because other tests in this JVM check how it was loaded.
+   */
+  @BeforeAll
+  static void loadRocksDb() throws ClassNotFoundException {
+    Class.forName(SharedRocksDbMemory.class.getName());
+  }
 
   @Test
   void a_read_only_token_works_with_keys_that_cannot_write(@TempDir Path directory)

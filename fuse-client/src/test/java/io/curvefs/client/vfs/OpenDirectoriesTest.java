@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
@@ -12,6 +14,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -28,6 +31,24 @@ import org.junit.jupiter.api.Timeout;
 class OpenDirectoriesTest extends OnLocalMount {
   @Test
   void a_large_directory_is_listed_in_pages_and_its_stats_ask_nothing() throws Exception {
+    Duration second = Duration.ofSeconds(1);
+    MetaOptions leases =
+        new MetaOptions(
+            second,
+            second,
+            Duration.ZERO,
+            Duration.ZERO,
+            Duration.ofMinutes(1),
+            MetaOptions.KNOWN_FILES,
+            true,
+            null);
+    mount.close();
+    mount = new LocalMount(cluster, fileSystem, leases, MountState.inMemory());
+    vfs = mount.vfs;
+    WritebackFixture.awaitThat(
+        "a lease",
+        () -> mount.namespace.leasedAttributes(mount.namespace.freshAttributes(root).id()) != null);
+
     int count = PAGES_AND_MORE;
     Crowd.make(
         count, i -> vfs.entries().make(CALLER, root, name("file-" + i), FileType.REGULAR, 0644, 0));

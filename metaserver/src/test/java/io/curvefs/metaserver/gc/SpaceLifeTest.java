@@ -225,6 +225,7 @@ class SpaceLifeTest extends SpaceFixture {
     assertThat(local.leadership().space().allocate(POOL, new AllocationRequest(1, 1, 0, 1, false)))
         .hasSize(1);
     assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(file, 1, 1));
+    pass(1); // the borrower reuses its last result for half a second
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 2, 2));
   }
 
