@@ -98,7 +98,7 @@ class BalanceCommandTest {
       awaitLeaders();
       assertThat(balance("run", "--wait")).isZero();
       after = show();
-    } while (!allHaveLeaders(after));
+    } while (!allHaveLeaders(after) || after.getServers(0).getLeaders() == 0);
     assertThat(after.getServersList()).allMatch(server -> server.getLeaders() > 0);
     assertThat(after.getPlannedList()).isEmpty();
     assertThat(balance("status")).isZero();

@@ -92,6 +92,7 @@ class VolumeFileTest {
 
   @Test
   void whole_blocks_are_overwritten_without_a_read_and_without_new_space() throws IOException {
+    on.meta.scarce = true; // no blocks are reserved in the background
     on.write(0, filled(1 << 20, 1));
     on.file.flush();
     on.device.forget();
