@@ -53,8 +53,11 @@ public final class ServerFeatures {
   /** Leaders delay the removal of a name for as long as another mount's kernel may cache it. */
   public static final int KERNEL_NAMES = 13;
 
+  /** Servers understand the requests that keep the cost for each mount constant in a large job. */
+  public static final int FLEET = 14;
+
   /** The feature level of this version. */
-  public static final int CURRENT = KERNEL_NAMES;
+  public static final int CURRENT = FLEET;
 
   private ServerFeatures() {}
 }
