@@ -68,10 +68,7 @@ class WorkerReplacementTest {
     long worker = mount.pid();
     try {
       Shell.bash(directory, "kill -STOP %d; kill -KILL %d".formatted(supervisor.pid(), worker));
-      Await.until(
-          "the exit of all threads",
-          SOON,
-          () -> Shell.run("ls", "/proc/" + worker + "/task").out().lines().count() <= 1);
+      Await.until("the release of the port", SOON, () -> FreePorts.free(port));
       try (ServerSocket taken = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
         Shell.run("kill", "-CONT", supervisor.pid()).ok();
         awaitLog("job/logs/log", "served again");

@@ -151,7 +151,8 @@ class WritebackTest {
   @Test
   void the_next_mount_has_all_that_was_acknowledged_and_uploads_it_wherever_its_cache_is()
       throws Exception {
-    Mount mount = mount("cache_dir=" + cluster.directory().resolve("cache-before"));
+    String cache = "cache_dir=" + cluster.directory().resolve("cache-before");
+    Mount mount = mount(cache);
     cluster.s3().kill();
     Map<String, byte[]> written;
     try {
@@ -160,7 +161,7 @@ class WritebackTest {
     } finally {
       cluster.startS3();
     }
-    mount.mount();
+    mount.mountWith("writeback", cache); // default timeouts: the reads must succeed
     check(in(mount), written);
     awaitUploaded(mount);
     check(in(other), written);
@@ -213,7 +214,8 @@ class WritebackTest {
 
   /** Unmounts with nobody left to talk to; what was written is there after the next mount. */
   private void unmountAlone(BiConsumer<Mount, ProcessHandle> umount) throws IOException {
-    Mount mount = mount("meta_timeout=5");
+    String cache = "cache_dir=" + cluster.directory().resolve("cache-" + directory);
+    Mount mount = mount("meta_timeout=5", cache);
     cluster.s3().kill();
     Map<String, byte[]> written;
     try {
@@ -225,7 +227,7 @@ class WritebackTest {
       cluster.startMetaserver(1);
       cluster.startS3();
     }
-    mount.mount();
+    mount.mountWith("writeback", cache); // default timeouts: the reads must succeed
     check(in(mount), written);
     mount.unmount();
     check(in(other), written);

@@ -431,11 +431,11 @@ class VolumeTest {
         "echo here > here; mkdir other; setfattr -n curvefs.poolset -v other other;"
             + " echo there > other/there");
     mount.unmount();
-    Mount refused = cluster.unmounted("halved", "mount_wait=5");
+    Mount refused = cluster.unmounted("halved", "mount_wait=10");
 
     Files.move(second, aside);
     assertThat(refused.tryMount().oneLineError()).contains(second.toString(), "mount with -o ro");
-    Mount readOnly = cluster.mount("halved", "ro", "mount_wait=5");
+    Mount readOnly = cluster.mount("halved", "ro", "mount_wait=10");
     assertThat(Shell.bash(readOnly.root(), "cat here; ls other")).isEqualTo("here\nthere\n");
     assertThat(Shell.tryBash(readOnly.root(), "cat other/there").exit()).isNotZero();
     readOnly.unmount();

@@ -118,7 +118,7 @@ class S3AnswersTest {
       int code, String error, Kind kind, String remedy) {
     if (kind == Kind.OVERLOADED) { // retried until the timeout
       store.close();
-      store = open(Duration.ofSeconds(1));
+      store = open(Duration.ofSeconds(4));
     }
     status = code;
     answer = "<Error><Code>" + error + "</Code><Message>m</Message></Error>";

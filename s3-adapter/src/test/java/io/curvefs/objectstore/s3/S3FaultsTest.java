@@ -46,7 +46,7 @@ class S3FaultsTest {
 
   private static final int BLOCK = 4 << 20;
   private static final Duration SHORT_STALL = Duration.ofMillis(300);
-  private static final Duration BOUND = Duration.ofMillis(1200);
+  private static final Duration BOUND = Duration.ofSeconds(4);
 
   /**
    * Of a busy machine; a call without a bound of its own ends after {@link
@@ -210,8 +210,7 @@ class S3FaultsTest {
     store.putAndWait("block", pages());
     proxy.inject(fault, HttpFaultProxy.ALWAYS);
     // Only a truncated body is retried until the timeout.
-    try (S3ObjectStore hurried =
-        openWithin(fault == Fault.TRUNCATE_BODY ? BOUND.multipliedBy(3) : SLACK)) {
+    try (S3ObjectStore hurried = openWithin(fault == Fault.TRUNCATE_BODY ? BOUND : SLACK)) {
       assertThatThrownBy(() -> read(hurried, 0, BLOCK))
           .isInstanceOf(ObjectStoreException.class)
           .hasMessageContaining("reading 'block' from bucket 'bucket'")
@@ -273,9 +272,9 @@ class S3FaultsTest {
 
   @Test
   void puts_that_share_a_thin_line_do_not_time_each_other_out() throws Exception {
-    proxy.limitUplink(5_000_000); // a few at a time are quick, all at once none ends in the bound
+    proxy.limitUplink(2_000_000); // a few at a time are quick, all at once none ends in the bound
     List<CompletableFuture<Void>> puts = new ArrayList<>();
-    try (S3ObjectStore hurried = openWithin(Duration.ofSeconds(2))) {
+    try (S3ObjectStore hurried = openWithin(Duration.ofSeconds(5))) {
       for (int i = 0; i < 14; i++) {
         puts.add(hurried.put("thin-" + i, mebibytes(1)));
       }

@@ -63,7 +63,7 @@ public final class FreePorts {
     throw new AssertionError("no free port from " + FIRST + " to " + END);
   }
 
-  private static boolean free(int port) {
+  public static boolean free(int port) {
     try (ServerSocket probe = listen(port)) {
       return probe.isBound();
     } catch (IOException e) {

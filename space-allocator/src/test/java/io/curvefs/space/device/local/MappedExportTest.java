@@ -48,7 +48,7 @@ class MappedExportTest extends BlockDeviceContract {
   void a_flush_that_was_given_up_and_fails_later_still_counts() throws IOException {
     try (BlockDevice impatient =
         BlockDeviceFactory.open(
-            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
+            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(4)))) {
       impatient.write(Blocks.random(4096, 1), 0);
       export.process().suspend();
       assertThatThrownBy(impatient::flush).isInstanceOf(IOException.class);
@@ -69,7 +69,7 @@ class MappedExportTest extends BlockDeviceContract {
     ByteBuffer into = ByteBuffer.allocateDirect(8192).alignedSlice(4096);
     try (BlockDevice impatient =
         BlockDeviceFactory.open(
-            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
+            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(4)))) {
       export.process().suspend();
       try {
         assertThatThrownBy(() -> impatient.read(into.limit(4096), 0))

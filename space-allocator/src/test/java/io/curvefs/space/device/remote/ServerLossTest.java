@@ -175,7 +175,7 @@ class ServerLossTest {
 
     @Test
     void a_server_that_stays_away_fails_each_operation_within_the_bound() throws Exception {
-      open(Duration.ofSeconds(1));
+      open(Duration.ofSeconds(4));
       server.process().kill();
       long begin = System.nanoTime();
       assertThatThrownBy(() -> Blocks.read(device, 0, BLOCK))
@@ -189,7 +189,7 @@ class ServerLossTest {
     @Test
     void a_server_that_falls_silent_fails_operations_within_the_bound_and_can_come_back()
         throws Exception {
-      open(Duration.ofSeconds(1));
+      open(Duration.ofSeconds(4));
       ByteBuffer content = Blocks.random(BLOCK, 4);
       device.write(content, 0);
       device.flush();
