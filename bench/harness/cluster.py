@@ -87,6 +87,7 @@ class Cluster(System):
         self.env = build.environment(isolated=not existing)
         self.env |= {"CURVEFS_META": self.address} if existing else {"XDG_CONFIG_HOME": f"{self.directory}/config"}
         self.commands: list[list[object]] = []
+        self.metrics_ports: list[int] = []
         self.servers: list[Process] = []
 
     def start(self, metaservers: int, auth: bool) -> None:
@@ -95,6 +96,8 @@ class Cluster(System):
         shared = ["--peers", ",".join(f"{n}={at}" for n, at in addresses.items()), *([] if auth else ["--open"])]
         for n, address in addresses.items():
             self.commands.append(["--id", n, "--listen", address, "--data-dir", self.directory / str(n), *shared])
+            self.metrics_ports.append(self.host.ports())
+            self.commands[-1] += "--metrics", f"127.0.0.1:{self.metrics_ports[-1]}"
         self.restart()
         self.servers[0].wait_until(lambda: not auth or any(self.directory.glob("config/curvefs/tokens.d/cluster*")))
 

@@ -104,6 +104,27 @@ class BenchmarkSuitesTest {
     }
   }
 
+  @Tag("long")
+  @Test
+  void a_fleet_completes_its_job_and_counts_its_requests() {
+    List<String> words = command("bench/run fleet --json");
+    words.addAll(
+        0, List.of("env", "CURVEFS_TEST_CLASSPATH=" + System.getProperty("java.class.path")));
+
+    JsonNode runs = new ObjectMapper().readTree(Shell.run(words.toArray()).ok().out()).path("runs");
+
+    assertThat(runs.values())
+        .filteredOn(run -> run.has("phase"))
+        .hasSize(12)
+        .allMatch(run -> run.path("failed_calls").asInt(-1) == 0)
+        .anyMatch(run -> run.path("liveness_per_second").asDouble() > 0)
+        .filteredOn(run -> run.path("phase").asString().equals("checkpoint"))
+        .singleElement()
+        .matches(run -> run.at("/requests/COMMIT_EXTENTS").asInt() >= 3 * 8)
+        .matches(run -> run.path("raft_entries").asInt() >= 2 * 3 * 8)
+        .matches(run -> run.path("metadata_bytes").asInt() > 0);
+  }
+
   /** Omits the suites that run Maven, which would replace the classes under test. */
   @Tag("long")
   @ParameterizedTest

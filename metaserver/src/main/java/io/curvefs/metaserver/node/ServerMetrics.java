@@ -55,6 +55,7 @@ public final class ServerMetrics implements AutoCloseable {
   private static final Duration ROWS_COUNTED_EVERY = Duration.ofSeconds(10);
 
   private final MeterRegistry registry;
+  private final Counter leasePolls;
   private final Map<String, Timer> requests = new ConcurrentHashMap<>();
 
   /**
@@ -70,6 +71,7 @@ public final class ServerMetrics implements AutoCloseable {
 
   public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
+    this.leasePolls = registry.counter("curvefs.server.lease.polls");
     ProcessLabels.registerServer(registry, config.id().value());
     ProcessMeters.register(registry);
     gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
@@ -78,6 +80,7 @@ public final class ServerMetrics implements AutoCloseable {
   /** Records the latency of a completed or rejected request. Long polls are excluded. */
   public void recordRequest(RpcMethod method, MessageLite request, long nanos) {
     if (method == RpcMethod.KEEP_OPEN && ((KeepOpenRequest) request).getWaitMillis() > 0) {
+      leasePolls.increment();
       return;
     }
     requests

@@ -89,6 +89,7 @@ final class MetricHelpTexts {
       curvefs.server.requests Latency of requests on this metaserver, from arrival to response.
       curvefs.server.disk.free.bytes Free space on the disk of the data directory.
       curvefs.server.disk.total.bytes Size of the disk of the data directory.
+      curvefs.server.lease.polls Completed requests that renew a metadata lease and wait for recalls.
       curvefs.sessions Mounts that have a lease; 0 unless this server leads group 0.
       curvefs.raft.entries Entries that this server proposed and that were applied.
       curvefs.raft.commits Latency from proposing an entry to its response.

@@ -1,0 +1,226 @@
+"""Requests, Raft entries and server CPU for each phase of one training job on many hosts, without FUSE."""
+
+import contextlib
+import http.client
+import math
+import os
+import re
+import select
+import socket
+import time
+from argparse import Namespace
+from collections import Counter
+from collections.abc import Iterator
+
+from harness.cluster import FILE_SYSTEM, Build, Cluster, System
+from harness.fixture import Fixture
+from harness.host import BenchError, Host, install, require
+from harness.options import Parser, at_least
+
+SMOKE = "--hosts=3 --per-process=2 --modules=10 --samples=20 --log-seconds=2"
+RANKS = 8
+PAGE_ENTRIES = 2048
+LIVENESS = "HEARTBEAT", "KEEP_OPEN", "polls"
+LEASE_SECONDS = 10
+UNLEASED_SECONDS = 4  # a directory is not leased for a while after a change
+C1_ONLY = "-XX:TieredStopAtLevel=1"
+JAVA_FLAGS = "-XX:+UseParallelGC", "-XX:+ExitOnOutOfMemoryError", "-Xss512k", "-XX:ReservedCodeCacheSize=128m"
+
+
+def add_options(parser: Parser) -> None:
+    def sizes(text: str) -> list[int]:
+        return sorted(set(map(at_least(2), text.split(","))))
+
+    parser.set_defaults(rounds=1, metaservers=3)
+    parser.parts("import", "dataset", "mkdir", "log", "checkpoint", "lock", "shared-lock", "host-loss", "leader-loss")
+    parser.add_argument("--hosts", type=sizes, default="100,1000", metavar="N,...", help="job sizes (%(default)s)")
+    parser.count("--per-process", 1000, "hosts in one JVM")
+    parser.count("--active", None, "hosts of a JVM that work at once, except in races and logging (all)")
+    jit_help = "the highest compiler tier; on few cores, c2 takes more CPU time than it saves (%(default)s)"
+    parser.add_argument("--jit", choices=["c1", "c2"], default="c1", help=jit_help)
+    parser.count("--modules", 20, "files of the environment")
+    parser.count("--samples", 500, "files of the dataset")
+    parser.count("--log-seconds", 8, "how long each rank writes a line a second")
+
+
+def check_options(options: Namespace) -> str | None:
+    too_few = "leader-loss" in options.only and options.metaservers < 3
+    return "leader-loss needs --metaservers=3 or more: omit it with --only" if too_few else None
+
+
+class Driver:
+    """A JVM that runs some of the hosts."""
+
+    def __init__(self, host: Host, cluster: Cluster, java: list[str], hosts: range) -> None:
+        path, heap = host.directory("driver") / "socket", 256 + 6 * len(hosts)
+        program = *java, *JAVA_FLAGS, f"-Xms{heap}m", f"-Xmx{heap}m", "io.curvefs.client.fleet.FleetDriver"
+        arguments = path, f"{cluster.address}/{FILE_SYSTEM}", cluster.mount_options, hosts.start, len(hosts)
+        with socket.create_server(str(path), family=socket.AF_UNIX) as listener:
+            self.process = host.start("driver", *program, *arguments, env=cluster.env)
+            self.process.wait_until(lambda: select.select([listener], [], [], 0)[0])
+            self.connection = host.enter_context(listener.accept()[0])
+        self.connection.settimeout(host.timeout)
+        self.responses = host.enter_context(self.connection.makefile())
+        self.counters: Counter[str] = Counter()
+
+    def send(self, *words: object) -> None:
+        self.connection.sendall(f"{' '.join(map(str, words))}\n".encode())
+
+    def wait(self) -> None:
+        try:
+            words = self.responses.readline().split()
+        except TimeoutError as error:
+            raise BenchError("a step of the job exceeded --timeout") from error
+        require(words, f"a driver exited:\n{self.process.logged()[-2000:]}")
+        self.counters = Counter({name: int(float(value)) for name, value in zip(words[::2], words[1::2], strict=True)})
+
+
+def server_counters(port: int) -> Counter[str]:
+    """Returns the requests by operation, the lease polls, the proposed Raft entries and the number of groups led."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    counters: Counter[str] = Counter()
+    for pattern in (
+        r'server_requests_seconds_count\S*operation="(\w+)"',
+        "server_lease_(polls)_total",
+        "raft_(entries)_total",
+        "raft_(leader){",
+    ):
+        for name, value in re.findall(rf"(?m)^curvefs_{pattern}\S* (\d\S*)$", page):
+            counters[name] += int(float(value))
+    return counters
+
+
+class Job(System):
+    def __init__(self, bench: Fixture, host: Host, build: Build, java: list[str], hosts: int) -> None:
+        super().__init__(build.name)
+        self.bench, self.options, self.host, self.hosts = bench, bench.options, host, hosts
+        self.cluster = bench.cluster(build, host=host)
+        self.servers = dict(zip(self.cluster.metrics_ports, self.cluster.servers, strict=True))
+        share = self.options.per_process
+        self.drivers = [Driver(host, self.cluster, java, range(hosts)[i : i + share]) for i in range(0, hosts, share)]
+
+    def processes(self) -> dict[str, list[int]]:
+        drivers = [driver.process.pid for driver in self.drivers]
+        return {"mount": drivers, "metaserver": [server.pid for server in self.servers.values()]}
+
+    def step(self, *words: object, together: bool = False, once: bool = False) -> None:
+        drivers = self.drivers[:1] if once else self.drivers
+        for driver in drivers:
+            driver.send(self.hosts if together else self.options.active or self.hosts, *words)
+        for driver in drivers:
+            driver.wait()
+
+    def client_counters(self) -> Counter[str]:
+        return sum((driver.counters for driver in self.drivers), Counter())
+
+    def server_counters(self) -> Counter[str]:
+        return sum(map(server_counters, self.servers), Counter())
+
+    def bytes_by_connection(self) -> Counter[str]:
+        sources = " or ".join(f"src {address}" for address in self.cluster.address.split(","))
+        counters: Counter[str] = Counter()
+        for line in self.host.run("ss", "-tinHO", "state", "established", sources).output.splitlines():
+            counters[" ".join(line.split()[2:4])] = sum(map(int, re.findall(r"bytes_(?:acked|received):(\d+)", line)))
+        return counters
+
+    @contextlib.contextmanager
+    def phase(self, name: str, listed: int = 0) -> Iterator[None]:
+        """Measures the block. If it lists a directory of so many entries, requests are divided by its pages."""
+        row, smallest = (f"{hosts:,} hosts, {name}" for hosts in (self.hosts, self.options.hosts[0]))
+        clients, servers, traffic = self.client_counters(), self.server_counters(), self.bytes_by_connection()
+        with self.bench.measure(self, row, "s", hosts=self.hosts, phase=name) as run:
+            begun = time.monotonic()
+            yield
+            self.step("sessions")
+            clients, servers = self.client_counters() - clients, self.server_counters() - servers
+            run["liveness_per_second"] = sum(servers.pop(kind, 0) for kind in LIVENESS) / (time.monotonic() - begun)
+            servers -= Counter(GET_CHUNKS=clients["samples"])
+            # The servers' counters include retries, but also requests of other servers, which are left out here.
+            run["requests"] = {kind: n for kind, n in servers.items() if clients[f"curvefs.meta.requests{{operation={kind}}}"]}
+            run |= {"raft_entries": servers["entries"], "metadata_bytes": (self.bytes_by_connection() - traffic).total()}
+            run |= {"failed_calls": clients["failed"], "expired_sessions": clients["expired"]}
+            run["client_threads"] = self.client_counters()["threads"]
+        requests = sum(run["requests"].values()) / max(1, math.ceil(listed / PAGE_ENTRIES))
+        for figure, count in ("requests per page" if listed else "requests", requests), ("Raft entries", servers["entries"]):
+            self.bench.record(self, f"{row}: {figure}", "per host", count / self.hosts, reference=f"{smallest}: {figure}")
+
+    def play(self) -> None:
+        options = self.options
+        self.step("prepare", options.modules, options.samples, once=True)
+        time.sleep(UNLEASED_SECONDS)
+        with self.phase("mount"):
+            self.step("mount")
+        if "import" in options.only:
+            with self.phase("import"):
+                self.step("import", options.modules)
+        if "dataset" in options.only:
+            with self.phase("list the dataset", options.samples):
+                self.step("list", "dataset", options.samples, RANKS)
+        if "mkdir" in options.only:
+            with self.phase("same mkdir"):
+                self.step("mkdir", "output/run", together=True)
+        if "log" in options.only:
+            self.log()
+        if "checkpoint" in options.only:
+            self.checkpoint()
+        if "lock" in options.only:
+            with self.phase("exclusive lock"):
+                self.step("lock", together=True)
+        if "shared-lock" in options.only:
+            with self.phase("shared lock"):
+                self.step("share")
+                self.step("close")
+        if "host-loss" in options.only:
+            self.step("list", "status", 0, 1)
+            with self.phase("lose a host"):
+                self.step("crash", once=True)
+                self.step("save", "status", 1, together=True)
+        if "leader-loss" in options.only:
+            self.lose_leader()
+
+    def log(self) -> None:
+        with self.phase("log"):
+            self.step("open-logs")
+            self.step("log", self.options.log_seconds, together=True)
+            self.step("close")
+        extents = max(driver.counters["extents_max"] for driver in self.drivers)
+        self.bench.record(self, f"{self.hosts:,} hosts, log: largest chunk", "extents", extents)
+
+    def checkpoint(self) -> None:
+        with self.phase("checkpoint"):
+            self.step("mkdir", "output/1")
+            self.step("save", "output/1", RANKS)
+        with self.phase("list the checkpoint", RANKS * self.hosts):
+            self.step("list", "output/1", RANKS * self.hosts, RANKS)
+        with self.phase("rotate"):
+            self.step("mkdir", "output/2")
+            self.step("save", "output/2", RANKS)
+            self.step("remove", "output/1")
+
+    def lose_leader(self) -> None:
+        self.step("import", self.options.modules)
+        self.servers.pop(max(self.servers, key=lambda port: server_counters(port)["leader"])).stop()
+        with self.phase("lose a leader"):
+            time.sleep(LEASE_SECONDS)  # until then, the old leader's leases could serve the reads
+            self.step("import", self.options.modules)
+            self.step("mkdir", "output/resumed")
+            self.step("save", "output/resumed", 1)
+
+
+def run(bench: Fixture) -> None:
+    install("iproute2:ss")
+    java = {build: build.java(bench.host, "fuse-client") for build in bench.builds}
+    if bench.options.jit == "c1":
+        os.environ["CURVEFS_JAVA_FLAGS"] = f"{C1_ONLY} {os.environ.get('CURVEFS_JAVA_FLAGS', '')}"
+        java = {build: [*command, C1_ONLY] for build, command in java.items()}
+    totals: Counter[str] = Counter()
+    for hosts in bench.options.hosts:
+        for build in bench.turns(bench.builds):
+            with bench.host.scope() as host:
+                job = Job(bench, host, build, java[build], hosts)
+                job.play()
+                totals += job.client_counters()
+    failed, expired = totals["failed"], totals["expired"]
+    require(not failed and not expired, f"{failed} calls failed and {expired} live sessions expired: --keep keeps the logs")

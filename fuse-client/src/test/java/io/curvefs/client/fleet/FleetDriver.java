@@ -1,0 +1,285 @@
+package io.curvefs.client.fleet;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.metrics.MeterValues;
+import io.curvefs.runtime.time.WallClock;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
+import java.lang.management.ManagementFactory;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.SocketChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Scanner;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Phaser;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs some of the hosts of {@code bench/run fleet}. It reads one step a line from a Unix socket,
+ * runs it on its hosts, and responds with a line of cumulative counters. The hosts share only the
+ * client of the object store and the metrics.
+ */
+public final class FleetDriver {
+  private static final int RANKS = 8;
+  private static final int MODULES_PER_PACKAGE = 10;
+  private static final int PREPARING_THREADS = 32;
+  private static final int SAMPLE_SECONDS = 10;
+  private static final int FAILURES_LOGGED_MAX = 100;
+  private static final Path LOCK = Path.of("lock");
+
+  private final MountSourceAddress source;
+  private final MetaOptions options;
+  private final int firstHost;
+  private final int hostCount;
+  private final ObjectStore objects;
+  private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
+  private final ExecutorService threads =
+      new ThreadPoolExecutor(0, Integer.MAX_VALUE, 2, TimeUnit.SECONDS, new SynchronousQueue<>());
+  private final Map<Integer, FleetHost> hosts = new ConcurrentHashMap<>();
+
+  /** The open log or lock file of each rank. */
+  private final Map<Integer, Long> handles = new ConcurrentHashMap<>();
+
+  /** Counts extents. It has no leases, so it causes no recalls. */
+  private final NamespaceClient observer;
+
+  private final AtomicInteger extentsMax = new AtomicInteger();
+
+  /** How many hosts run the current step at once. */
+  private int activeHosts;
+
+  private interface Task {
+    void run(int index) throws Exception;
+  }
+
+  private interface HostTask {
+    void run(FleetHost host, int number) throws Exception;
+  }
+
+  private FleetDriver(String source, String mountOptions, int firstHost, int hostCount)
+      throws IOException {
+    this.source = MountSourceAddress.parse(source);
+    this.options = MountOptions.parse(mountOptions, true, Path.of("/")).meta();
+    this.firstHost = firstHost;
+    this.hostCount = hostCount;
+    MetaClient meta = connect("observer", MetaOptions.DEFAULTS);
+    this.observer = new NamespaceClient(meta, MetaOptions.DEFAULTS);
+    this.objects =
+        S3ObjectStore.open(
+            S3Location.of(meta.fileSystem().getObjectStore()), S3ConnectionLimits.forMount());
+    Gauge.builder("extents_max", extentsMax::get).register(registry);
+    Gauge.builder("threads", ManagementFactory.getThreadMXBean()::getThreadCount)
+        .register(registry);
+  }
+
+  /** Arguments: SOCKET SERVERS/NAME MOUNT_OPTIONS FIRST_HOST HOSTS. */
+  public static void main(String[] args) throws Exception {
+    FleetDriver driver =
+        new FleetDriver(args[1], args[2], Integer.parseInt(args[3]), Integer.parseInt(args[4]));
+    try (SocketChannel channel = SocketChannel.open(UnixDomainSocketAddress.of(args[0]));
+        Scanner steps = new Scanner(channel, StandardCharsets.UTF_8)) {
+      while (steps.hasNext()) {
+        driver.activeHosts = steps.nextInt();
+        driver.run(steps.next(), steps);
+        StringBuilder counters = new StringBuilder();
+        MeterValues.of(driver.registry)
+            .forEach((name, value) -> counters.append(name + " " + value + " "));
+        channel.write(StandardCharsets.UTF_8.encode(counters + "\n"));
+      }
+    }
+    System.exit(0);
+  }
+
+  private void run(String step, Scanner arguments) throws IOException {
+    switch (step) {
+      case "prepare" -> prepare(arguments.nextInt(), arguments.nextInt());
+      case "mount" -> inParallel(hostCount, activeHosts, i -> mount(firstHost + i));
+      case "import" -> importModules(arguments.nextInt());
+      case "list" -> list(Path.of(arguments.next()), arguments.nextInt(), arguments.nextInt());
+      case "mkdir" -> {
+        Path directory = Path.of(arguments.next());
+        eachRank((host, rank) -> host.ensureDirectory(directory));
+      }
+      case "save" -> save(Path.of(arguments.next()), arguments.nextInt());
+      case "remove" -> {
+        Path directory = Path.of(arguments.next());
+        eachRank((host, rank) -> host.unlink(fileOf(directory, rank)));
+      }
+      case "open-logs" ->
+          eachRank((host, rank) -> handles.put(rank, host.create(fileOf(Path.of("logs"), rank))));
+      case "log" -> log(arguments.nextInt());
+      case "close" -> eachRank((host, rank) -> host.close(handles.remove(rank)));
+      case "lock" ->
+          eachHost((host, number) -> host.close(host.lock(LOCK, FileLock.Type.EXCLUSIVE)));
+      case "share" ->
+          eachRank((host, rank) -> handles.put(rank, host.lock(LOCK, FileLock.Type.SHARED)));
+      case "crash" -> hosts.remove(firstHost).crash();
+      case "sessions" ->
+          eachHost(
+              (host, number) ->
+                  registry.counter("expired").increment(host.hasNewSession() ? 1 : 0));
+      default -> throw new IllegalArgumentException("unknown step " + step);
+    }
+  }
+
+  private MetaClient connect(String name, MetaOptions with) throws IOException {
+    Session description = Session.newBuilder().setHost(name).setMountPoint("/fleet").build();
+    return MetaClient.connect(
+        source.servers(),
+        source.fileSystem(),
+        description,
+        with,
+        with.operationMax(),
+        WallClock.SYSTEM,
+        registry);
+  }
+
+  private void mount(int number) throws IOException {
+    hosts.put(number, new FleetHost(connect("host-" + number, options), options, objects));
+  }
+
+  private void prepare(int modules, int samples) throws IOException {
+    FleetHost host = new FleetHost(observer.meta(), MetaOptions.DEFAULTS, objects);
+    for (String directory : List.of("environment", "dataset", "logs", "output", "status")) {
+      host.ensureDirectory(Path.of(directory));
+    }
+    host.close(host.create(LOCK));
+    for (int i = 0; i < modules; i += MODULES_PER_PACKAGE) {
+      host.ensureDirectory(module(i).getParent());
+    }
+    inParallel(modules, PREPARING_THREADS, i -> host.writeFile(module(i), content(i)));
+    inParallel(
+        samples, PREPARING_THREADS, i -> host.close(host.create(Path.of("dataset", i + ".tar"))));
+  }
+
+  /** One rank imports, because the kernel's caches would serve the others. */
+  private void importModules(int modules) {
+    eachHost(
+        (host, number) -> {
+          for (int i = 0; i < modules; i++) {
+            host.verifyFile(module(i), content(i));
+          }
+        });
+  }
+
+  private void list(Path directory, int entries, int ranks) {
+    eachHost(
+        (host, number) -> inParallel(ranks, ranks, rank -> host.verifyListing(directory, entries)));
+  }
+
+  private void save(Path directory, int ranks) {
+    eachRank(
+        (host, rank) -> {
+          if (rank % RANKS < ranks) {
+            host.writeFile(fileOf(directory, rank), content(rank));
+          }
+        });
+  }
+
+  /** Appends a line a second to each log, without fsync. */
+  private void log(int seconds) {
+    byte[] line = ("x".repeat(99) + "\n").getBytes(StandardCharsets.UTF_8);
+    eachHost(
+        (host, number) -> {
+          long begun = System.nanoTime() + TimeUnit.SECONDS.toNanos(number - firstHost) / hostCount;
+          for (int second = 0; second < seconds; second++) {
+            TimeUnit.NANOSECONDS.sleep(
+                begun + TimeUnit.SECONDS.toNanos(second) - System.nanoTime());
+            for (int rank = number * RANKS; rank < (number + 1) * RANKS; rank++) {
+              host.write(handles.get(rank), (long) second * line.length, line);
+              if ((second + 1) % SAMPLE_SECONDS == 0 || second + 1 == seconds) {
+                sampleExtents(host.inodeOf(handles.get(rank)));
+              }
+            }
+          }
+        });
+  }
+
+  private void sampleExtents(InodeId log) throws IOException {
+    registry.counter("samples").increment();
+    for (IndexedChunk chunk : observer.chunks(log, 0, 1).getChunksList()) {
+      extentsMax.accumulateAndGet(chunk.getChunk().getExtentsCount(), Math::max);
+    }
+  }
+
+  private static Path module(int number) {
+    return Path.of("environment", "package" + number / MODULES_PER_PACKAGE, number + ".py");
+  }
+
+  private static Path fileOf(Path directory, int rank) {
+    return directory.resolve("rank-" + rank);
+  }
+
+  private static byte[] content(int seed) {
+    byte[] content = new byte[2000];
+    new Random(seed).nextBytes(content);
+    return content;
+  }
+
+  /** The ranks of a host take turns, as the kernel makes them do when they change one directory. */
+  private void eachRank(HostTask task) {
+    eachHost(
+        (host, number) -> {
+          for (int rank = number * RANKS; rank < (number + 1) * RANKS; rank++) {
+            attempt(i -> task.run(host, i), rank);
+          }
+        });
+  }
+
+  private void eachHost(HostTask task) {
+    List<Integer> numbers = List.copyOf(hosts.keySet());
+    inParallel(
+        numbers.size(), activeHosts, i -> task.run(hosts.get(numbers.get(i)), numbers.get(i)));
+  }
+
+  /** Runs the tasks on threads that start together, and waits for them. */
+  private void inParallel(int tasks, int threadsMax, Task task) {
+    CompletableFuture<?>[] workers = new CompletableFuture<?>[Math.min(tasks, threadsMax)];
+    Phaser start = new Phaser(workers.length);
+    AtomicInteger next = new AtomicInteger();
+    Runnable worker =
+        () -> {
+          start.arriveAndAwaitAdvance();
+          for (int i = next.getAndIncrement(); i < tasks; i = next.getAndIncrement()) {
+            attempt(task, i);
+          }
+        };
+    Arrays.setAll(workers, i -> CompletableFuture.runAsync(worker, threads));
+    CompletableFuture.allOf(workers).join();
+  }
+
+  private void attempt(Task task, int index) {
+    try {
+      task.run(index);
+    } catch (Exception e) {
+      registry.counter("failed").increment();
+      if (registry.counter("failed").count() <= FAILURES_LOGGED_MAX) {
+        LoggerFactory.getLogger(FleetDriver.class).error("a call failed: {}", e.toString(), e);
+      }
+    }
+  }
+}

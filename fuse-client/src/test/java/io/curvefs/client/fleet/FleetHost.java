@@ -1,0 +1,278 @@
+package io.curvefs.client.fleet;
+
+import com.google.protobuf.ByteString;
+import com.kenai.jffi.PageManager;
+import io.curvefs.cache.memory.MemoryTier;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.SlabSource;
+import io.curvefs.cache.tier.TieredBlockCache;
+import io.curvefs.cache.tier.TieredCacheOptions;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.ObjectFileIoProvider;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.FileLocks;
+import io.curvefs.client.vfs.KernelCacheTracker;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.VfsOptions;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.FileType;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** One mount without FUSE. Its methods make the calls that the kernel would. Thread-safe. */
+final class FleetHost {
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
+  private static final long BUFFER_BYTES = 16 << 20;
+
+  /** What a READDIRPLUS reply of 32 KiB holds. */
+  private static final int ENTRIES_PER_REPLY = 190;
+
+  private final MetaClient meta;
+  private final Vfs vfs;
+  private SessionId session;
+
+  FleetHost(MetaClient meta, MetaOptions options, ObjectStore objects) throws IOException {
+    this.meta = meta;
+    this.session = meta.session();
+    NamespaceClient namespace = new NamespaceClient(meta, options);
+    PagePool pool = new PagePool(4 * BUFFER_BYTES, new SparseSlabs());
+    TieredBlockCache cache =
+        new TieredBlockCache(
+            pool,
+            new MemoryTier(pool, BUFFER_BYTES, BUFFER_BYTES, System::nanoTime),
+            null,
+            null,
+            ObjectFileIoProvider.source(objects, meta.fileSystem().getUuid()),
+            TieredCacheOptions.DEFAULTS);
+    KernelCacheTracker kernel = new KernelCacheTracker(options.knownFiles());
+    ObjectFileIoProvider data =
+        new ObjectFileIoProvider(
+            namespace,
+            objects,
+            cache,
+            new DirtyMemoryLimiter(pool, BUFFER_BYTES, options.operationMax()),
+            WallClock.SYSTEM,
+            Duration.ofSeconds(5),
+            kernel,
+            BlockSinkProvider.BUCKET);
+    this.vfs =
+        new Vfs(
+            namespace,
+            data,
+            kernel,
+            new NoControl(),
+            new VfsOptions(InodeId.ROOT, false, BUFFER_BYTES));
+    vfs.attributes().get(InodeId.ROOT);
+  }
+
+  /** Returns whether the session was replaced since the previous call. */
+  synchronized boolean hasNewSession() throws IOException {
+    SessionId previous = session;
+    session = meta.session();
+    return !session.equals(previous);
+  }
+
+  /** Disconnects without ending the session or returning its leases. */
+  void crash() {
+    meta.detach();
+  }
+
+  /** Paths are relative to the root, which is null. */
+  InodeId resolve(@Nullable Path path) throws IOException {
+    return path == null
+        ? InodeId.ROOT
+        : vfs.paths().lookup(resolve(path.getParent()), name(path)).id();
+  }
+
+  private boolean exists(Path path) throws IOException {
+    try {
+      resolve(path);
+      return true;
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return false;
+    }
+  }
+
+  void ensureDirectory(Path path) throws IOException {
+    try {
+      if (!exists(path)) {
+        vfs.entries()
+            .make(CALLER, resolve(path.getParent()), name(path), FileType.DIRECTORY, 0755, 0);
+      }
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.EEXIST || !exists(path)) {
+        throw e;
+      }
+    }
+  }
+
+  long create(Path path) throws IOException {
+    if (exists(path)) {
+      throw new ErrorCodeException(ErrorCode.EEXIST);
+    }
+    return vfs.handles().createOpen(CALLER, resolve(path.getParent()), name(path), 0644).handle();
+  }
+
+  InodeId inodeOf(long handle) throws IOException {
+    return vfs.handles().inodeOf(handle);
+  }
+
+  void write(long handle, long offset, byte[] content) throws IOException {
+    vfs.writes().writeFully(handle, offset, ByteBuffer.wrap(content));
+  }
+
+  void close(long handle) throws IOException {
+    try {
+      vfs.writes().flushOnClose(handle);
+    } finally {
+      vfs.handles().release(handle);
+    }
+  }
+
+  void writeFile(Path path, byte[] content) throws IOException {
+    long handle = create(path);
+    write(handle, 0, content);
+    close(handle);
+  }
+
+  void verifyFile(Path path, byte[] expected) throws IOException {
+    long handle = vfs.handles().open(resolve(path), OpenMode.READ).handle();
+    try {
+      ByteBuffer content = ByteBuffer.allocate(expected.length + 1);
+      vfs.reads().read(handle, 0, content);
+      if (!content.flip().equals(ByteBuffer.wrap(expected))) {
+        throw new IOException(path + " has wrong content");
+      }
+    } finally {
+      vfs.handles().release(handle);
+    }
+  }
+
+  void verifyListing(Path path, int expected) throws IOException {
+    long handle = vfs.directories().open(resolve(path));
+    int entries = -2; // the dot entries
+    try {
+      long[] offset = {0};
+      int[] inReply = {0};
+      do {
+        inReply[0] = 0;
+        vfs.directories()
+            .readWithAttributes(
+                handle,
+                offset[0],
+                (name, inode, type, next, attributes) -> {
+                  if (inReply[0] == ENTRIES_PER_REPLY) {
+                    return false;
+                  }
+                  inReply[0]++;
+                  offset[0] = next;
+                  return true;
+                });
+        entries += inReply[0];
+      } while (inReply[0] > 0);
+    } finally {
+      vfs.directories().release(handle);
+    }
+    if (entries != expected) {
+      throw new IOException(path + " has " + entries + " entries instead of " + expected);
+    }
+  }
+
+  void unlink(Path path) throws IOException {
+    resolve(path);
+    vfs.entries().unlink(resolve(path.getParent()), name(path));
+  }
+
+  /** Opens a file and waits for its flock. Closing the returned handle unlocks it. */
+  long lock(Path path, FileLock.Type type) throws IOException {
+    long handle = vfs.handles().open(resolve(path), OpenMode.READ).handle();
+    FileLock lock =
+        FileLock.newBuilder()
+            .setOwner(handle)
+            .setFlock(true)
+            .setType(type)
+            .setLast(LockList.END)
+            .build();
+    CompletableFuture<Long> result = new CompletableFuture<>();
+    vfs.locks()
+        .await(
+            handle,
+            lock,
+            new FileLocks.LockWaiter() {
+              @Override
+              public boolean isInterrupted() {
+                return false;
+              }
+
+              @Override
+              public void granted() {
+                result.complete(handle);
+              }
+
+              @Override
+              public void failed(Exception why) {
+                result.completeExceptionally(why);
+              }
+            });
+    return result.join();
+  }
+
+  private static ByteString name(Path path) {
+    return ByteString.copyFromUtf8(path.getFileName().toString());
+  }
+
+  /** Takes memory only where it is written, unlike direct buffers and huge pages. */
+  private static final class SparseSlabs implements SlabSource {
+    private static final int MADV_NOHUGEPAGE = 15;
+
+    @Override
+    public ByteBuffer allocate(int bytes) {
+      PageManager pages = PageManager.getInstance();
+      long address =
+          pages.allocatePages(
+              (int) (bytes / pages.pageSize()), PageManager.PROT_READ | PageManager.PROT_WRITE);
+      if (address == -1 || address == 0) {
+        throw new OutOfMemoryError("mmap failed");
+      }
+      LibC.INSTANCE.madvise(address, bytes, MADV_NOHUGEPAGE);
+      return NativeMemory.buffer(address, bytes);
+    }
+
+    @Override
+    public void discard(ByteBuffer slab) {}
+  }
+
+  private static final class NoControl implements ControlXattrs {
+    @Override
+    public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name) {
+      return null;
+    }
+
+    @Override
+    public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value) {
+      return false;
+    }
+  }
+}
