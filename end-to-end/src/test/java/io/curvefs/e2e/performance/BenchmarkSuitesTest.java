@@ -120,7 +120,7 @@ class BenchmarkSuitesTest {
         .anyMatch(run -> run.path("liveness_per_second").asDouble() > 0)
         .filteredOn(run -> run.path("phase").asString().equals("checkpoint"))
         .singleElement()
-        .matches(run -> run.at("/requests/COMMIT_EXTENTS").asInt() >= 3 * 8)
+        .matches(run -> run.at("/requests/COMMIT").asInt() >= 3 * 8)
         .matches(run -> run.path("raft_entries").asInt() >= 2 * 3 * 8)
         .matches(run -> run.path("metadata_bytes").asInt() > 0);
   }

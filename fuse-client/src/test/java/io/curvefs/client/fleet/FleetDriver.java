@@ -188,7 +188,10 @@ public final class FleetDriver {
 
   private void list(Path directory, int entries, int ranks) {
     eachHost(
-        (host, number) -> inParallel(ranks, ranks, rank -> host.verifyListing(directory, entries)));
+        (host, number) -> {
+          InodeId inode = host.resolve(directory); // the kernel merges concurrent lookups
+          inParallel(ranks, ranks, rank -> host.verifyListing(inode, entries));
+        });
   }
 
   private void save(Path directory, int ranks) {

@@ -103,9 +103,9 @@ final class FleetHost {
         : vfs.paths().lookup(resolve(path.getParent()), name(path)).id();
   }
 
-  private boolean exists(Path path) throws IOException {
+  private boolean exists(InodeId parent, Path path) throws IOException {
     try {
-      resolve(path);
+      vfs.paths().lookup(parent, name(path));
       return true;
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
@@ -116,23 +116,24 @@ final class FleetHost {
   }
 
   void ensureDirectory(Path path) throws IOException {
+    InodeId parent = resolve(path.getParent());
     try {
-      if (!exists(path)) {
-        vfs.entries()
-            .make(CALLER, resolve(path.getParent()), name(path), FileType.DIRECTORY, 0755, 0);
+      if (!exists(parent, path)) {
+        vfs.entries().make(CALLER, parent, name(path), FileType.DIRECTORY, 0755, 0);
       }
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.EEXIST || !exists(path)) {
+      if (e.errorCode() != ErrorCode.EEXIST || !exists(parent, path)) {
         throw e;
       }
     }
   }
 
   long create(Path path) throws IOException {
-    if (exists(path)) {
+    InodeId parent = resolve(path.getParent());
+    if (exists(parent, path)) {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }
-    return vfs.handles().createOpen(CALLER, resolve(path.getParent()), name(path), 0644).handle();
+    return vfs.handles().createOpen(CALLER, parent, name(path), 0644).handle();
   }
 
   InodeId inodeOf(long handle) throws IOException {
@@ -170,8 +171,8 @@ final class FleetHost {
     }
   }
 
-  void verifyListing(Path path, int expected) throws IOException {
-    long handle = vfs.directories().open(resolve(path));
+  void verifyListing(InodeId directory, int expected) throws IOException {
+    long handle = vfs.directories().open(directory);
     int entries = -2; // the dot entries
     try {
       long[] offset = {0};
@@ -196,13 +197,14 @@ final class FleetHost {
       vfs.directories().release(handle);
     }
     if (entries != expected) {
-      throw new IOException(path + " has " + entries + " entries instead of " + expected);
+      throw new IOException("listed " + entries + " entries instead of " + expected);
     }
   }
 
   void unlink(Path path) throws IOException {
-    resolve(path);
-    vfs.entries().unlink(resolve(path.getParent()), name(path));
+    InodeId parent = resolve(path.getParent());
+    vfs.paths().lookup(parent, name(path));
+    vfs.entries().unlink(parent, name(path));
   }
 
   /** Opens a file and waits for its flock. Closing the returned handle unlocks it. */
