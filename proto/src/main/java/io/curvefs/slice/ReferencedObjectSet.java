@@ -59,14 +59,24 @@ public final class ReferencedObjectSet {
   }
 
   public void removeAll(ReferencedObjectSet fewer) {
-    fewer.slices.forEach(
-        (slice, blocks) ->
-            slices.computeIfPresent(
-                slice,
-                (id, mine) -> {
-                  int left = mine.mask & ~blocks.mask;
-                  return left == 0 ? null : new SliceBlockMask(mine.length, left);
-                }));
+    // iterates over the smaller set, because callers repeat this with one large set on either side
+    for (Long slice :
+        List.copyOf((slices.size() < fewer.slices.size() ? slices : fewer.slices).keySet())) {
+      SliceBlockMask blocks = fewer.slices.get(slice);
+      if (blocks != null) {
+        slices.computeIfPresent(
+            slice,
+            (id, mine) -> {
+              int left = mine.mask & ~blocks.mask;
+              return left == 0 ? null : new SliceBlockMask(mine.length, left);
+            });
+      }
+    }
+  }
+
+  /** Returns the number of objects. */
+  public int size() {
+    return slices.values().stream().mapToInt(blocks -> Integer.bitCount(blocks.mask)).sum();
   }
 
   public boolean isEmpty() {

@@ -123,7 +123,7 @@ public final class LeakedObjectSweep {
    * @param now the current time on this host
    */
   public void run(Instant now) throws IOException {
-    run(now, BucketBatchLister.OBJECTS_MAX);
+    run(now, BucketBatchLister.objectsMax(Runtime.getRuntime().maxMemory()));
   }
 
   void run(Instant now, int objectsMax) throws IOException {

@@ -148,7 +148,7 @@ public final class ObjectIntegrityCheck {
   }
 
   public BucketCheckResult run() throws IOException {
-    return run(BucketBatchLister.OBJECTS_MAX);
+    return run(BucketBatchLister.objectsMax(Runtime.getRuntime().maxMemory()));
   }
 
   BucketCheckResult run(int objectsMax) throws IOException {

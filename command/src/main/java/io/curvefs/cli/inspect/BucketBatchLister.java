@@ -19,8 +19,11 @@ import org.jspecify.annotations.Nullable;
  * takes one full metadata scan per batch. Not thread-safe.
  */
 public final class BucketBatchLister {
-  /** About 60 MiB of memory. */
-  public static final int OBJECTS_MAX = 2_000_000;
+  /** Leaves room for growing the arrays, and for the rest of the command. */
+  private static final int HEAP_BYTES_PER_OBJECT = 96;
+
+  /** Keeps the hash table of {@link ListedObjects} within the size limit of an array. */
+  private static final int CAPACITY_MAX = 1 << 29;
 
   public static final int PAGE = 1000;
 
@@ -65,6 +68,12 @@ public final class BucketBatchLister {
     } else {
       prefixes.add(data);
     }
+  }
+
+  /** Returns the batch size for a heap. Its last page still fits without doubling the arrays. */
+  public static int objectsMax(long heapBytes) {
+    return (int) Math.min(CAPACITY_MAX, Long.highestOneBit(heapBytes / HEAP_BYTES_PER_OBJECT))
+        - PAGE;
   }
 
   public boolean hasNext() {

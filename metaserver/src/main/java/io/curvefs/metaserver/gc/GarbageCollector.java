@@ -18,18 +18,23 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Deletes unreferenced objects, then records their deletion in the Raft log. A crash in between
- * repeats the deletion, which is harmless because keys are never reused.
+ * repeats the deletion, which is harmless because keys are never reused. Not thread-safe.
  */
 final class GarbageCollector {
-  private static final int GARBAGE_PER_ROUND = 200;
+  /** Enough for several parallel batch deletes if each row is a small file. */
+  private static final int GARBAGE_PER_ROUND = 4000;
 
-  /** Number of chunk rows of one deleted file per step. Each covers up to 64 MiB of objects. */
-  private static final int CHUNKS_PER_STEP = 64;
+  /** A round takes no more rows once it has this many objects, which bounds its memory. */
+  private static final int OBJECTS_PER_ROUND = 15_000;
+
+  /** Number of chunk rows of a deleted file that are read at a time. */
+  private static final int CHUNKS_PER_SCAN = 64;
 
   /** Number of rows tried individually before the store is assumed to reject all deletions. */
   private static final int REJECTED_MAX = 10;
@@ -37,9 +42,14 @@ final class GarbageCollector {
   private final ObjectStoreProvider stores;
   private final CloneReferenceCheck shared;
 
-  private final QueueScanner queues = new QueueScanner();
+  private final QueueScanner queues;
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
+    this(stores, shared, new QueueScanner());
+  }
+
+  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, QueueScanner queues) {
+    this.queues = queues;
     this.shared = shared;
     this.stores = stores;
   }
@@ -50,13 +60,15 @@ final class GarbageCollector {
    * @param areShared whether other files may reference some of the objects
    * @param rowsToDelete the rows to delete once the objects are deleted
    * @param last whether this step finishes the garbage row
+   * @param cost the number of objects, but at least one for each chunk
    */
   private record GarbageBatch(
       Row row,
       ReferencedObjectSet objects,
       boolean areShared,
       ForgetGarbage rowsToDelete,
-      boolean last) {}
+      boolean last,
+      int cost) {}
 
   /**
    * Deletes a batch of garbage of one file system in one group.
@@ -71,20 +83,21 @@ final class GarbageCollector {
         queues.next(
             group.id(), group.rows(), RowKeys.garbage(fileSystem.getId()), GARBAGE_PER_ROUND);
     List<Row> garbage = page.rows();
-    int finished = garbage.size();
     List<GarbageBatch> steps = new ArrayList<>();
-    for (int i = 0; i < garbage.size(); i++) {
-      Row row = garbage.get(i);
-      if (!leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))) {
-        GarbageBatch step = step(group, row);
-        finished = step.last ? finished : Math.min(finished, i);
+    int taken = 0;
+    for (int budget = OBJECTS_PER_ROUND; budget > 0 && taken < garbage.size(); taken++) {
+      Row row = garbage.get(taken);
+      if (isCollectable(group, leadership, row)) {
+        GarbageBatch step = step(group, row, budget);
+        budget -= step.cost;
         steps.add(step);
       }
     }
     if (!excludeReferenced(fileSystem, steps)) {
       steps.removeIf(GarbageBatch::areShared);
-      finished = garbage.size();
     }
+    // only the step that exhausted the budget can be unfinished
+    int finished = steps.stream().allMatch(GarbageBatch::last) ? taken : taken - 1;
     boolean more = garbage.size() == GARBAGE_PER_ROUND || finished < garbage.size();
     if (more) {
       page.resumeAt(finished);
@@ -124,6 +137,15 @@ final class GarbageCollector {
           deletion.refusal);
     }
     return more;
+  }
+
+  /**
+   * A concurrent compaction lists its output as garbage, and removes that row before it marks the
+   * slice as settled. So a row is garbage only if it still exists after it was seen to be settled.
+   */
+  static boolean isCollectable(MetadataRaftGroup group, LeaderState leadership, Row row) {
+    return !leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))
+        && Arrays.equals(group.rows().get(row.key()), row.value());
   }
 
   /**
@@ -204,8 +226,10 @@ final class GarbageCollector {
         || e.kind() == ObjectStoreException.Kind.REJECTED;
   }
 
-  /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
-  private static GarbageBatch step(MetadataRaftGroup group, Row row) {
+  /**
+   * Builds the step for a garbage row. It takes chunks of a deleted file until the budget is spent.
+   */
+  private static GarbageBatch step(MetadataRaftGroup group, Row row, int budget) {
     Garbage left = row.parse(Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
@@ -213,23 +237,29 @@ final class GarbageCollector {
     left.getSlicesList().forEach(objects::add);
     boolean areShared = left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
-    List<Row> chunks =
-        left.getWholeInode()
-            ? group.rows().scan(RowKeys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
-            : List.of();
-    for (Row chunkRow : chunks) {
-      Chunk chunk = chunkRow.parse(Chunk.parser());
-      chunk.getExtentsList().forEach(objects::add);
-      areShared |= chunk.getShared();
-      forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));
-      SharedSliceIndex.keysOf(fileSystem, inode, chunk)
-          .forEach(key -> forget.addChunkKeys(ByteString.copyFrom(key)));
+    int cost = objects.size();
+    boolean last = !left.getWholeInode();
+    byte[] after = null;
+    while (!last && (after == null || cost < budget)) {
+      List<Row> chunks =
+          group.rows().scan(RowKeys.chunks(fileSystem, inode), after, CHUNKS_PER_SCAN);
+      for (Row chunkRow : chunks) {
+        Chunk chunk = chunkRow.parse(Chunk.parser());
+        ReferencedObjectSet ofChunk = ReferencedObjectSet.of(chunk.getExtentsList());
+        objects.addAll(ofChunk);
+        cost += Math.max(1, ofChunk.size());
+        areShared |= chunk.getShared();
+        forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));
+        SharedSliceIndex.keysOf(fileSystem, inode, chunk)
+            .forEach(key -> forget.addChunkKeys(ByteString.copyFrom(key)));
+        after = chunkRow.key();
+      }
+      last = chunks.size() < CHUNKS_PER_SCAN;
     }
-    boolean last = chunks.size() < CHUNKS_PER_STEP;
     if (last) {
       forget.addKeys(ByteString.copyFrom(row.key()));
     }
-    return new GarbageBatch(row, objects, areShared, forget.build(), last);
+    return new GarbageBatch(row, objects, areShared, forget.build(), last, cost);
   }
 
   private static List<String> keys(FileSystem fileSystem, ReferencedObjectSet blocks) {

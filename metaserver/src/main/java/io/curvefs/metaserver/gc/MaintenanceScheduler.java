@@ -9,15 +9,16 @@ import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
-import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -50,18 +51,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
   /** Time limit for compaction in one group before the next group is served. */
   private static final long COMPACTING_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  /**
-   * After a failure, a bucket is skipped for this multiple of the time that the attempt took, so
-   * that it does not starve other work.
-   */
-  private static final int BACKOFF_FACTOR = 10;
-
-  /**
-   * Minimum backoff after the store rejects a deletion, because an early retry would be rejected
-   * too.
-   */
-  private static final long REJECTED_BACKOFF_NANOS = TimeUnit.MINUTES.toNanos(1);
-
   /** Maximum number of consecutive steps of one task in one group before the next is served. */
   private static final int STEPS_MAX = 50;
 
@@ -71,7 +60,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final TransactionFinisher transactions;
   private final TrashExpiry trash;
   private final OrphanReclaimer orphans = new OrphanReclaimer();
-  private final GarbageCollector garbage;
+  private final DeletionScheduler deletions;
   private final ChunkCompactor compactor;
   private final QuotaRecounter recounts;
   private final DeletedFileBlockReclaimer deletedFileReclaimer = new DeletedFileBlockReclaimer();
@@ -80,9 +69,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final SpaceBorrower loans;
   private final Map<GroupFileSystemKey, GroupFileSystemKey.ReconciliationRun> blockGroupRounds =
       new HashMap<>();
-
-  /** The time until which each file system's bucket is skipped. */
-  private final Map<GroupFileSystemKey, Long> bucketBackoffUntil = new HashMap<>();
 
   private final LongSupplier nanoTime;
   private final SessionReaper sessionReaper;
@@ -99,6 +85,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    * @param threads six threads, so that a hung bucket, coordinator or mount does not delay
    *     transactions; shut down by {@link #close}
+   * @param deletionThreads delete unreferenced objects; the caller shuts them down
    */
   public MaintenanceScheduler(
       Supplier<Collection<MetadataRaftGroup>> groups,
@@ -112,12 +99,17 @@ public final class MaintenanceScheduler implements AutoCloseable {
       BlockGroupReconciler blockGroups,
       SpaceBorrower loans,
       LongSupplier nanoTime,
-      ScheduledExecutorService threads) {
+      ScheduledExecutorService threads,
+      Executor deletionThreads) {
     this.groups = groups;
     this.fileSystems = fileSystems;
     this.isInUse = isInUse;
     this.transactions = transactions;
-    this.garbage = new GarbageCollector(stores, new CloneReferenceCheck(others));
+    this.deletions =
+        new DeletionScheduler(
+            () -> new GarbageCollector(stores, new CloneReferenceCheck(others)),
+            nanoTime,
+            deletionThreads);
     this.recounts = new QuotaRecounter(others);
     this.compactor = new ChunkCompactor(stores);
     this.sessionReaper = new SessionReaper(isLive, sessionRecovery, WallClock.SYSTEM);
@@ -137,6 +129,11 @@ public final class MaintenanceScheduler implements AutoCloseable {
     every(ROUND_MILLIS, this::maintainObjects);
     every(ROUND_MILLIS, this::maintainVolumes);
     every(SESSIONS_ROUND_MILLIS, sessionReaper::expire);
+    threads.scheduleWithFixedDelay(
+        () -> deletions.schedule(List.copyOf(groups.get()), fileSystems.get()),
+        ROUND_MILLIS,
+        ROUND_MILLIS,
+        TimeUnit.MILLISECONDS);
   }
 
   private void every(int millis, GroupTask work) {
@@ -174,38 +171,14 @@ public final class MaintenanceScheduler implements AutoCloseable {
 
   private void maintainObjects(MetadataRaftGroup group, LeaderState leadership) {
     Map<Integer, FileSystem> known = fileSystems.get();
-    for (FileSystem fileSystem : known.values()) {
-      Long backoffUntil =
-          bucketBackoffUntil.get(new GroupFileSystemKey(group.id(), fileSystem.getId()));
-      if (fileSystem.hasVolumeStorage()
-          || (backoffUntil != null && nanoTime.getAsLong() - backoffUntil < 0)) {
-        continue;
-      }
-      attempt(group, () -> collect(group, leadership, fileSystem));
-    }
-    bucketBackoffUntil.keySet().removeIf(round -> !known.containsKey(round.fileSystem));
     long begun = nanoTime.getAsLong();
     for (LeaderState.TouchedChunk chunk : leadership.takeTouched()) {
       FileSystem fileSystem = known.get(chunk.fileSystem());
       if (nanoTime.getAsLong() - begun > COMPACTING_NANOS) {
-        leadership.touch(chunk); // deferred so that garbage collection runs first
+        leadership.touch(chunk); // deferred so that other groups are served
       } else if (fileSystem != null && !fileSystem.hasVolumeStorage()) {
         attempt(group, () -> compactor.compact(group, leadership, fileSystem, chunk));
       }
-    }
-  }
-
-  private void collect(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
-      throws IOException {
-    long begun = nanoTime.getAsLong();
-    try {
-      repeat(() -> garbage.collect(group, leadership, fileSystem));
-    } catch (ObjectStoreException e) {
-      long now = nanoTime.getAsLong();
-      long least = GarbageCollector.isRejection(e) ? REJECTED_BACKOFF_NANOS : 0;
-      long backoff = Math.max(least, BACKOFF_FACTOR * (now - begun));
-      bucketBackoffUntil.put(new GroupFileSystemKey(group.id(), fileSystem.getId()), now + backoff);
-      throw e;
     }
   }
 
@@ -276,11 +249,11 @@ public final class MaintenanceScheduler implements AutoCloseable {
   }
 
   @FunctionalInterface
-  private interface MaintenanceTask {
+  interface MaintenanceTask {
     void run() throws IOException;
   }
 
-  private static void attempt(MetadataRaftGroup group, MaintenanceTask work) {
+  static void attempt(MetadataRaftGroup group, MaintenanceTask work) {
     try {
       work.run();
     } catch (ErrorCodeException e) {

@@ -38,7 +38,7 @@ final class BucketClientCache
   }
 
   private static ObjectStore open(ObjectStoreConfig config) {
-    return S3ObjectStore.open(S3Location.of(config), S3ConnectionLimits.DEFAULTS);
+    return S3ObjectStore.open(S3Location.of(config), S3ConnectionLimits.METASERVER);
   }
 
   @Override

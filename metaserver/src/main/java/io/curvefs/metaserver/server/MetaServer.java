@@ -291,7 +291,8 @@ public final class MetaServer implements AutoCloseable {
                 new BlockGroupReconciler(blockGroups),
                 loans,
                 maintenanceClock,
-                scheduler("caretaker", 6)));
+                scheduler("caretaker", 6),
+                closeOnShutdown(scheduler("deleter", 8))));
 
     DiskReserve reserve =
         new DiskReserve(() -> Files.getFileStore(config.dataDirectory()).getUsableSpace());

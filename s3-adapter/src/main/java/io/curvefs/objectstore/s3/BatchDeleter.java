@@ -13,20 +13,24 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.Delete;
 import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
 import software.amazon.awssdk.services.s3.model.S3Error;
 
 /**
- * Deletes up to 1,000 objects per request. Keys that fail in a batch, and all keys on a store that
- * does not support batch deletes, are deleted individually and in parallel, each with its own
- * retries and a specific error.
+ * Deletes up to 1,000 objects per request, with several requests in flight. Keys that fail in a
+ * batch, and all keys on a store that does not support batch deletes, are deleted individually and
+ * in parallel, each with its own retries and a specific error.
  */
 final class BatchDeleter {
 
   private static final int BATCH_KEYS_MAX = 1000;
-  private static final int PARALLEL_DELETES_MAX = 16;
+  private static final int PARALLEL_BATCHES_MAX = 16;
+
+  /** 10,000 single deletes a second at 30 ms need 300 in flight. */
+  private static final int PARALLEL_DELETES_MAX = 384;
 
   private final S3ClientProvider clients;
   private final S3CallExecutor calls;
@@ -49,29 +53,56 @@ final class BatchDeleter {
 
   void delete(Collection<String> keys) throws ObjectStoreException {
     List<String> all = List.copyOf(keys);
-    for (int from = 0; from < all.size(); from += BATCH_KEYS_MAX) {
-      deleteBatch(all.subList(from, Math.min(all.size(), from + BATCH_KEYS_MAX)));
-    }
-  }
-
-  private void deleteBatch(List<String> keys) throws ObjectStoreException {
-    if (keys.size() == 1 || oneByOne) {
-      deleteEach(keys);
+    if (all.size() == 1 || oneByOne) {
+      deleteEach(all);
       return;
     }
-    Optional<List<String>> left =
-        calls.run("deleting " + keys.size() + " objects", timeLeft -> tryBatch(keys, timeLeft));
-    deleteEach(left.orElse(keys));
+    List<List<String>> batches = new ArrayList<>();
+    for (int from = 0; from < all.size(); from += BATCH_KEYS_MAX) {
+      batches.add(all.subList(from, Math.min(all.size(), from + BATCH_KEYS_MAX)));
+    }
+    Queue<String> undeleted = new ConcurrentLinkedQueue<>();
+    AtomicBoolean rejected = new AtomicBoolean();
+    inParallel(
+        batches,
+        Math.min(PARALLEL_BATCHES_MAX, parallelDeletes),
+        batch -> {
+          Optional<List<String>> left =
+              rejected.get()
+                  ? Optional.empty()
+                  : calls.run(
+                      "deleting " + batch.size() + " objects",
+                      timeLeft -> tryBatch(batch, timeLeft));
+          undeleted.addAll(left.orElse(batch));
+          if (left.isEmpty()) {
+            rejected.set(true);
+          }
+        });
+    deleteEach(undeleted);
     // set only now: successful single deletes show that the store rejects batches as such
-    oneByOne = left.isEmpty();
+    oneByOne = rejected.get();
+  }
+
+  private void deleteEach(Collection<String> keys) throws ObjectStoreException {
+    inParallel(
+        keys,
+        parallelDeletes,
+        key -> calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft)));
+  }
+
+  /** Deletes one key or one batch. */
+  @FunctionalInterface
+  private interface Deletion<T> {
+    void run(T item) throws ObjectStoreException;
   }
 
   /** Deletes on the calling thread and on helper threads. The first failure stops them all. */
-  private void deleteEach(List<String> keys) throws ObjectStoreException {
-    Queue<String> left = new ConcurrentLinkedQueue<>(keys);
-    List<Future<?>> helpers = startHelpers(left, Math.min(parallelDeletes, keys.size()) - 1);
+  private <T> void inParallel(Collection<T> items, int threadsMax, Deletion<T> deletion)
+      throws ObjectStoreException {
+    Queue<T> left = new ConcurrentLinkedQueue<>(items);
+    List<Future<?>> helpers = startHelpers(left, Math.min(threadsMax, items.size()) - 1, deletion);
     try {
-      drain(left);
+      drain(left, deletion);
       for (Future<?> helper : helpers) {
         helper.get();
       }
@@ -82,21 +113,21 @@ final class BatchDeleter {
       throw new IllegalStateException("a delete failed unexpectedly", e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw ObjectStoreException.interrupted("deleting " + keys.size() + " objects", e);
+      throw ObjectStoreException.interrupted("deleting objects", e);
     } finally {
       left.clear();
       helpers.forEach(helper -> helper.cancel(true));
     }
   }
 
-  private List<Future<?>> startHelpers(Queue<String> left, int count) {
+  private <T> List<Future<?>> startHelpers(Queue<T> left, int count, Deletion<T> deletion) {
     List<Future<?>> helpers = new ArrayList<>();
     try {
-      while (helpers.size() < count) {
+      while (helpers.size() < count && !left.isEmpty()) {
         helpers.add(
             threads.submit(
                 () -> {
-                  drain(left);
+                  drain(left, deletion);
                   return null;
                 }));
       }
@@ -106,11 +137,10 @@ final class BatchDeleter {
     return helpers;
   }
 
-  private void drain(Queue<String> left) throws ObjectStoreException {
+  private static <T> void drain(Queue<T> left, Deletion<T> deletion) throws ObjectStoreException {
     try {
-      for (String next = left.poll(); next != null; next = left.poll()) {
-        String key = next;
-        calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft));
+      for (T next = left.poll(); next != null; next = left.poll()) {
+        deletion.run(next);
       }
     } finally {
       left.clear();

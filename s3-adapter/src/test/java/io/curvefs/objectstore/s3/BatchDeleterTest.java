@@ -62,7 +62,7 @@ class BatchDeleterTest {
 
   @Test
   void without_batches_deletes_run_in_parallel() throws IOException {
-    CountDownLatch inFlight = new CountDownLatch(8);
+    CountDownLatch inFlight = new CountDownLatch(32);
     rejectBatches(
         request -> {
           inFlight.countDown();
@@ -94,5 +94,22 @@ class BatchDeleterTest {
           throw new S3ErrorResponse(404, "NoSuchBucket");
         });
     assertThatThrownBy(() -> store.delete(KEYS)).hasMessageContaining("does not exist");
+  }
+
+  @Test
+  void batches_run_in_parallel() throws IOException {
+    CountDownLatch inFlight = new CountDownLatch(3);
+    server.beforeRequest(
+        request -> {
+          inFlight.countDown();
+          if (!inFlight.await(15, TimeUnit.SECONDS)) {
+            throw new S3ErrorResponse(403, "NotParallel");
+          }
+        });
+    store.delete(IntStream.range(0, 2002).mapToObj(i -> "k" + i).toList());
+    assertThat(server.requests())
+        .extracting(LoggedS3Request::method)
+        .containsExactly("POST", "POST", "POST");
+    assertThat(store.list("", null, 1).objects()).isEmpty();
   }
 }
