@@ -14,6 +14,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -77,6 +78,16 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
   CoordinatorOutcome propose(Coordinator.LeaderTerm reign, CoordinatorChange.Builder change)
       throws IOException {
     return await(coordinator.propose(reign, change), Deadline.in(PROPOSAL_TIMEOUT));
+  }
+
+  /** Proposes independent changes together and waits for all of them. */
+  void proposeAll(Coordinator.LeaderTerm reign, List<CoordinatorChange.Builder> changes)
+      throws IOException {
+    CompletableFuture<?>[] outcomes =
+        changes.stream()
+            .map(change -> coordinator.propose(reign, change))
+            .toArray(CompletableFuture<?>[]::new);
+    await(CompletableFuture.allOf(outcomes), Deadline.in(PROPOSAL_TIMEOUT));
   }
 
   /** Returns a user-facing description of the failure. */

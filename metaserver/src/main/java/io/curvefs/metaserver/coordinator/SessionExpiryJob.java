@@ -9,7 +9,6 @@ import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ForgetSession;
 import io.curvefs.proto.GroupInfo;
-import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.Deadline;
@@ -23,7 +22,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.stream.Collectors;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,6 +35,9 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
 
   /** A group that does not respond within this time is skipped for the rest of the round. */
   private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
+
+  /** The sessions whose entries are proposed together, so that they share log writes. */
+  private static final int BATCH_SESSIONS = 64;
 
   private final Coordinator coordinator;
   private final JobStepRunner steps;
@@ -66,56 +68,71 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     if (!tables.isFormed()) {
       return;
     }
-    for (SessionId session : reign.leases().expired()) {
-      JobStepRunner.attempt("session " + session, () -> close(reign, session));
-    }
+    inBatches(
+        reign.leases().expired(),
+        batch -> JobStepRunner.attempt("sessions " + batch, () -> close(reign, batch)));
     Set<Integer> unresponsive = new HashSet<>();
-    List<Session> all = tables.endedSessions();
-    timedOut.retainAll(all.stream().map(Session::getId).collect(Collectors.toSet()));
-    for (Session ended : all) {
-      JobStepRunner.attempt(
-          "session " + ended.getId(),
-          () -> notifyGroups(reign, tables, ended.getId(), unresponsive));
+    List<Integer> ended = tables.endedSessions().stream().map(Session::getId).toList();
+    timedOut.retainAll(Set.copyOf(ended));
+    inBatches(
+        ended,
+        batch ->
+            JobStepRunner.attempt(
+                "sessions " + batch, () -> notifyGroups(reign, tables, batch, unresponsive)));
+  }
+
+  private static <T> void inBatches(List<T> sessions, Consumer<List<T>> work) {
+    for (int from = 0; from < sessions.size(); from += BATCH_SESSIONS) {
+      work.accept(sessions.subList(from, Math.min(sessions.size(), from + BATCH_SESSIONS)));
     }
   }
 
-  private void close(LeaderTerm reign, SessionId session) throws IOException {
-    if (!reign.leases().expire(session)) {
-      return; // a heartbeat arrived while other sessions were being closed
-    }
+  private void close(LeaderTerm reign, List<SessionId> batch) throws IOException {
+    // a heartbeat may have arrived while other sessions were being closed
+    List<SessionId> expired = batch.stream().filter(reign.leases()::expire).toList();
     coordinator.tables().sessions().stream()
-        .filter(known -> known.getId() == session.value())
+        .filter(known -> expired.contains(new SessionId(known.getId())))
         .forEach(known -> reign.lost().add(known.getFileSystem()));
-    log.info("session {} expired: no heartbeat for {}", session, coordinator.sessionLease());
-    steps.propose(
+    for (SessionId session : expired) {
+      log.info("session {} expired: no heartbeat for {}", session, coordinator.sessionLease());
+      timedOut.add(session.value());
+    }
+    steps.proposeAll(
         reign,
-        CoordinatorChange.newBuilder()
-            .setCloseSession(CloseSession.newBuilder().setId(session.value())));
-    timedOut.add(session.value());
-    reign.leases().end(session);
+        expired.stream()
+            .map(
+                session ->
+                    CoordinatorChange.newBuilder()
+                        .setCloseSession(CloseSession.newBuilder().setId(session.value())))
+            .toList());
+    expired.forEach(reign.leases()::end);
   }
 
   /**
-   * Notifies all groups in parallel, and removes the session once all have acknowledged.
+   * Notifies all groups in parallel, and removes the sessions once all have acknowledged.
    *
    * @param unresponsive the groups that have not responded in this round; this call adds to the set
    */
   private void notifyGroups(
-      LeaderTerm reign, CoordinatorTables tables, int session, Set<Integer> unresponsive)
+      LeaderTerm reign, CoordinatorTables tables, List<Integer> sessions, Set<Integer> unresponsive)
       throws IOException {
     Deadline deadline = Deadline.in(RESPONSE_TIMEOUT);
-    Map<Integer, CompletableFuture<ParticipateReply>> responses = new LinkedHashMap<>();
-    ParticipateRequest.Builder expire =
-        ParticipateRequest.newBuilder()
-            .setTimedOut(timedOut.contains(session))
-            .setExpireSession(
-                ReplyCache.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
-    for (GroupInfo group : tables.groups()) {
-      if (!unresponsive.contains(group.getId())) {
-        responses.put(group.getId(), steps.send(group.getId(), expire, deadline));
+    Map<Integer, CompletableFuture<?>> responses = new LinkedHashMap<>();
+    List<GroupInfo> groups = tables.groups();
+    for (int session : sessions) {
+      ParticipateRequest.Builder expire =
+          ParticipateRequest.newBuilder()
+              .setTimedOut(timedOut.contains(session))
+              .setExpireSession(
+                  ReplyCache.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
+      for (GroupInfo group : groups) {
+        if (!unresponsive.contains(group.getId())) {
+          responses.merge(
+              group.getId(), steps.send(group.getId(), expire, deadline), CompletableFuture::allOf);
+        }
       }
     }
-    for (Map.Entry<Integer, CompletableFuture<ParticipateReply>> answer : responses.entrySet()) {
+    for (Map.Entry<Integer, CompletableFuture<?>> answer : responses.entrySet()) {
       try {
         JobStepRunner.await(answer.getValue(), deadline);
       } catch (ErrorCodeException e) {
@@ -127,10 +144,14 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
       }
     }
     if (unresponsive.isEmpty()) {
-      steps.propose(
+      steps.proposeAll(
           reign,
-          CoordinatorChange.newBuilder()
-              .setForgetSession(ForgetSession.newBuilder().setId(session)));
+          sessions.stream()
+              .map(
+                  session ->
+                      CoordinatorChange.newBuilder()
+                          .setForgetSession(ForgetSession.newBuilder().setId(session)))
+              .toList());
     }
   }
 }

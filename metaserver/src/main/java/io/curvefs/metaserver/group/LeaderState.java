@@ -7,6 +7,7 @@ import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -75,7 +76,8 @@ public final class LeaderState {
       long term,
       RowView rows,
       LeasePeriods periods,
-      Predicate<SessionId> mayHaveLeases) {
+      Predicate<SessionId> mayHaveLeases,
+      RecallCounters recalls) {
     this.group = group;
     this.term = term;
     this.inodes = new InodeAllocator(rows);
@@ -93,7 +95,8 @@ public final class LeaderState {
             periods,
             sessions.stream().filter(mayHaveLeases).toList(),
             System::nanoTime,
-            this::onUnresponsiveSession);
+            this::onUnresponsiveSession,
+            recalls);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
       prepared(

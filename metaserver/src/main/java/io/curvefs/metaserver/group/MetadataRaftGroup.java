@@ -10,6 +10,7 @@ import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.store.RowView;
@@ -26,6 +27,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.WallClock;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -43,7 +45,7 @@ public final class MetadataRaftGroup {
    * Maximum wait for lease recalls in a transaction: its locks block other requests, and a lease
    * holder may not respond.
    */
-  private static final int RECALL_TIMEOUT_MILLIS = 300;
+  private static final Duration RECALL_TIMEOUT = Duration.ofMillis(300);
 
   private static final Outcome CONFLICT =
       Outcome.newBuilder().setKind(Outcome.Kind.CONFLICT).build();
@@ -52,6 +54,7 @@ public final class MetadataRaftGroup {
   private final ForegroundLoad foreground;
   private final LongAdder requests = new LongAdder();
   private final LongAdder kernelNameWaits = new LongAdder();
+  private final RecallCounters recalls = new RecallCounters();
   private volatile @Nullable LeaderState leadership;
 
   /**
@@ -71,7 +74,8 @@ public final class MetadataRaftGroup {
         new LeadershipListener() {
           @Override
           public void started(long term) {
-            leadership = new LeaderState(raft.id(), term, raft.rows(), periods, mayHaveLeases);
+            leadership =
+                new LeaderState(raft.id(), term, raft.rows(), periods, mayHaveLeases, recalls);
           }
 
           @Override
@@ -99,6 +103,10 @@ public final class MetadataRaftGroup {
   /** Returns how often a change has waited for a name to expire in another mount's kernel. */
   public long kernelNameWaits() {
     return kernelNameWaits.sum();
+  }
+
+  public RecallCounters recalls() {
+    return recalls;
   }
 
   public ForegroundLoad foreground() {
@@ -146,6 +154,7 @@ public final class MetadataRaftGroup {
     InodeChange change =
         beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
     return proposeWithRecallTimeout(
+            isStalled(leader, mutation.getFileSystem(), mutation.getEffectsList()),
             nameDelay(leader, change, mutation),
             () ->
                 leadership == leader
@@ -162,13 +171,34 @@ public final class MetadataRaftGroup {
    * Proposes part of a transaction once the leases on its inodes are recalled. If that takes too
    * long, or a name is still cached by a kernel, returns CONFLICT so that the transaction releases
    * its locks and retries; the recalls continue meanwhile.
+   *
+   * @param isStalled whether a holder has already taken too long
    */
   private static CompletableFuture<Outcome> proposeWithRecallTimeout(
-      CompletableFuture<Long> nameDelay, Supplier<CompletableFuture<Outcome>> propose) {
+      boolean isStalled,
+      CompletableFuture<Long> nameDelay,
+      Supplier<CompletableFuture<Outcome>> propose) {
     return nameDelay
         .thenApply(nanos -> nanos == 0)
-        .completeOnTimeout(false, RECALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
+        .completeOnTimeout(false, isStalled ? 0 : RECALL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
+  }
+
+  private static boolean isStalled(LeaderState leader, int fileSystem, List<Effect> effects) {
+    return leader.leases().isStalled(fileSystem, ChangedInodes.of(effects), RECALL_TIMEOUT);
+  }
+
+  /**
+   * Completes when no unresponsive lease holder delays a transaction's effects on this group, which
+   * is usually at once. After a wait, the inodes stay unleased for the transaction's next attempt.
+   */
+  public CompletableFuture<?> awaitStalledRecalls(
+      LeaderState leader, int fileSystem, List<Effect> effects) {
+    if (!isStalled(leader, fileSystem, effects)) {
+      return CompletableFuture.completedFuture(null);
+    }
+    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+    return change.recalled().thenRun(change::end);
   }
 
   /**
@@ -322,6 +352,7 @@ public final class MetadataRaftGroup {
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(
+            isStalled(leader, prepare.getFileSystem(), prepare.getEffectsList()),
             nameDelay(leader, change, prepare.getFileSystem(), prepare.getEffectsList(), changer),
             () ->
                 leader.isPrepared(prepare.getId())

@@ -47,6 +47,9 @@ public final class HeartbeatSender implements SessionLivenessQuery {
    */
   private static final int SETTLE_MILLIS = 50;
 
+  /** The least time between heartbeats for unknown sessions. Each response lists all sessions. */
+  private static final int SESSION_LIST_MILLIS = 50;
+
   private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
 
   /** Must not suggest emptying a data directory, which would lose its data. */
@@ -68,6 +71,10 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
+  private final ThrottledQuery<CoordinateReply> sessionList =
+      new ThrottledQuery<>(
+          this::sendHeartbeat,
+          CompletableFuture.delayedExecutor(SESSION_LIST_MILLIS, TimeUnit.MILLISECONDS));
 
   /** The leader states for which lease holders were last requested from the coordinator. */
   private volatile Set<LeaderState> settling = Set.of();
@@ -252,7 +259,9 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   public CompletableFuture<Boolean> isLive(SessionId session) {
     return map.isLive(session)
         ? CompletableFuture.completedFuture(true)
-        : sendHeartbeat().thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
+        : sessionList
+            .get()
+            .thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
   }
 
   /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */
@@ -260,6 +269,6 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     Optional<Session> known = map.session(session);
     return known.isPresent()
         ? CompletableFuture.completedFuture(known)
-        : sendHeartbeat().thenApply(reply -> ClusterMap.session(session, reply));
+        : sessionList.get().thenApply(reply -> ClusterMap.session(session, reply));
   }
 }

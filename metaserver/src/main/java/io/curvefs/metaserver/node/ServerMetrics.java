@@ -41,6 +41,7 @@ import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.function.ToDoubleFunction;
 import java.util.function.ToLongFunction;
 
 /**
@@ -168,10 +169,18 @@ public final class ServerMetrics implements AutoCloseable {
           LeaderState leadership = group.leadership();
           return leadership == null ? 0 : leadership.opens().size();
         });
+    counter("curvefs.group.name.waits", group, MetadataRaftGroup::kernelNameWaits);
+    counter("curvefs.group.recalls", group, of -> of.recalls().recalls());
+    counter("curvefs.group.recall.waits", group, of -> of.recalls().waits());
+    counter("curvefs.group.recall.wait.seconds", group, of -> of.recalls().waitSeconds());
+    counter("curvefs.group.recall.timeouts", group, of -> of.recalls().timeouts());
+  }
+
+  private void counter(
+      String name, MetadataRaftGroup group, ToDoubleFunction<MetadataRaftGroup> value) {
     metersOf(group.id())
         .add(
-            FunctionCounter.builder(
-                    "curvefs.group.name.waits", group, MetadataRaftGroup::kernelNameWaits)
+            FunctionCounter.builder(name, group, value)
                 .tag("group", group.id().toString())
                 .register(registry));
   }

@@ -41,7 +41,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -246,30 +245,15 @@ record MutationService(
     }
 
     private CompletableFuture<MutateReply> acrossGroups(LeaderState leadership) {
-      CompletableFuture<Outcome> done = new CompletableFuture<>();
-      try {
-        transactionThreads.execute(() -> runAcrossGroups(leadership, done));
-      } catch (RejectedExecutionException e) { // the queue is full
-        return CompletableFuture.failedFuture(e);
-      }
-      return done.thenCompose(outcome -> conclude(leadership, outcome))
+      return transactions
+          .run(group, leadership, request, id, deadline, transactionThreads)
+          .thenCompose(outcome -> conclude(leadership, outcome))
           .exceptionallyCompose(
               failure ->
                   RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
                           && refused.errorCode().isErrno()
                       ? reject(leadership, refused)
                       : CompletableFuture.failedFuture(failure));
-    }
-
-    private void runAcrossGroups(LeaderState leadership, CompletableFuture<Outcome> done) {
-      try {
-        if (deadline.hasPassed()) { // the client has already retried
-          throw new ErrorCodeException(ErrorCode.BUSY, "the request timed out");
-        }
-        done.complete(transactions.run(group, leadership, request, id, deadline));
-      } catch (ErrorCodeException | NotLeaderException | RuntimeException e) {
-        done.completeExceptionally(e);
-      }
     }
 
     private CompletableFuture<MutateReply> conclude(LeaderState leadership, Outcome outcome) {

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -41,12 +42,16 @@ public final class InodeLeaseTable {
   /** Covers 4 million inodes. */
   private static final int RANGES_MIN = 1 << 14;
 
+  /** The number of ended holders that share one scan of the table. */
+  private static final int ENDED_HOLDERS_MAX = 256;
+
   /** Inodes in further ranges are not leased. */
   private final int rangesMax;
 
   private final LongSupplier nanoTime;
   private final Consumer<SessionId> onUnresponsive;
   private final LeasePeriods periods;
+  private final RecallCounters counters;
 
   /** The last lease or recall number. No other leader of the group uses the same numbers. */
   @GuardedBy("this")
@@ -64,6 +69,23 @@ public final class InodeLeaseTable {
   @GuardedBy("this")
   private final Map<RangeKey, InodeRangeLeaseHolders> ranges = new LinkedHashMap<>();
 
+  /**
+   * The indexes of ended holders that ranges may still name. They are not reused before {@link
+   * #sweep}, and {@link #range} removes them from each range that is used meanwhile.
+   */
+  @GuardedBy("this")
+  private final BitSet endedIndexes = new BitSet();
+
+  @GuardedBy("this")
+  private int sweeps;
+
+  /**
+   * The recall in progress for each inode. Such an inode is leased to nobody new, so the recall
+   * covers all its holders, and later changes only need to wait for it.
+   */
+  @GuardedBy("this")
+  private final Map<FileKey, LeaseRecall> recalling = new HashMap<>();
+
   @GuardedBy("this")
   private boolean isEvicting;
 
@@ -75,6 +97,7 @@ public final class InodeLeaseTable {
   private final Set<SessionId> earlierTermHolders;
 
   private final CompletableFuture<@Nullable Void> settled = new CompletableFuture<>();
+  private final long termBegan;
   private final long settledAt;
 
   private record RangeKey(int fileSystem, long number) {
@@ -108,7 +131,18 @@ public final class InodeLeaseTable {
     /** Number of holders that have not acknowledged the recall yet. */
     int left;
 
-    LeaseRecall(long number, Collection<FileKey> files) {
+    final long began;
+
+    /** When the oldest recall began that one of the holders had not acknowledged at the start. */
+    long unansweredSince;
+
+    /** When the last of the holders' leases expires. They are not renewed during the recall. */
+    long until;
+
+    LeaseRecall(long number, Collection<FileKey> files, long now) {
+      this.began = now;
+      this.unansweredSince = now;
+      this.until = now;
       this.number = number;
       this.files = files;
     }
@@ -129,13 +163,15 @@ public final class InodeLeaseTable {
       LeasePeriods periods,
       Collection<SessionId> earlierTermHolders,
       LongSupplier nanoTime,
-      Consumer<SessionId> onUnresponsive) {
+      Consumer<SessionId> onUnresponsive,
+      RecallCounters counters) {
     this(
         term,
         periods,
         earlierTermHolders,
         nanoTime,
         onUnresponsive,
+        counters,
         Runtime.getRuntime().maxMemory());
   }
 
@@ -145,7 +181,9 @@ public final class InodeLeaseTable {
       Collection<SessionId> earlierTermHolders,
       LongSupplier nanoTime,
       Consumer<SessionId> onUnresponsive,
+      RecallCounters counters,
       long heapBytes) {
+    this.counters = counters;
     this.rangesMax =
         (int) Math.max(RANGES_MIN, Math.min(1 << 20, heapBytes / HEAP_PART / RANGE_BYTES));
     this.lastNumber = term << 32;
@@ -153,7 +191,8 @@ public final class InodeLeaseTable {
     this.nanoTime = nanoTime;
     this.onUnresponsive = onUnresponsive;
     this.periods = periods;
-    this.settledAt = nanoTime.getAsLong() + LeasePeriods.DEFAULT.metadata().toNanos();
+    this.termBegan = nanoTime.getAsLong();
+    this.settledAt = termBegan + LeasePeriods.DEFAULT.metadata().toNanos();
     this.changes = new LeaseConflictTracker(periods.cooldown(), nanoTime.getAsLong());
     if (earlierTermHolders.isEmpty()) {
       settled.complete(null);
@@ -236,8 +275,11 @@ public final class InodeLeaseTable {
       return false;
     }
     RangeKey key = RangeKey.of(file);
-    InodeRangeLeaseHolders range = ranges.get(key);
+    InodeRangeLeaseHolders range = range(key);
     if (range == null) {
+      if (ranges.size() == rangesMax && !endedIndexes.isEmpty()) {
+        sweep();
+      }
       if (ranges.size() == rangesMax) {
         return false;
       }
@@ -246,6 +288,32 @@ public final class InodeLeaseTable {
     }
     range.addLease(offsetInRange(file), holder.index);
     return true;
+  }
+
+  /** Returns a range without its ended holders, or null if nothing in it is leased. */
+  @GuardedBy("this")
+  private @Nullable InodeRangeLeaseHolders range(RangeKey key) {
+    InodeRangeLeaseHolders range = ranges.get(key);
+    if (range != null && range.removeHolders(endedIndexes)) {
+      ranges.remove(key);
+      return null;
+    }
+    return range;
+  }
+
+  /** Removes the ended holders from all ranges, and frees their indexes. */
+  @GuardedBy("this")
+  private void sweep() {
+    BitSet ended = endedIndexes;
+    ranges.values().removeIf(range -> range.removeHolders(ended));
+    indexes.andNot(ended);
+    ended.clear();
+    sweeps++;
+  }
+
+  /** Returns how often the whole table has been scanned. */
+  synchronized int sweeps() {
+    return sweeps;
   }
 
   /** Recalls the oldest leased range if the table is full. */
@@ -348,6 +416,7 @@ public final class InodeLeaseTable {
     }
     for (FileKey file : recall.files) {
       changes.end(file);
+      recalling.remove(file);
       RangeKey key = RangeKey.of(file);
       InodeRangeLeaseHolders range = ranges.get(key);
       if (range != null) {
@@ -492,58 +561,96 @@ public final class InodeLeaseTable {
     synchronized (this) {
       Set<FileKey> leased = new HashSet<>();
       BitSet holderIndexes = new BitSet();
+      Set<LeaseRecall> awaited = new HashSet<>();
       LeaseHolder own = changer == null ? null : holders.get(changer);
       int exceptHolder = own == null ? -1 : own.index;
       for (FileKey file : files) {
         changes.begin(file, session);
-        InodeRangeLeaseHolders range = ranges.get(RangeKey.of(file));
-        if (range != null && range.isLeasedByOthers(offsetInRange(file), exceptHolder)) {
-          long first = file.inode().value() - offsetInRange(file);
-          for (int offset : range.recall(offsetInRange(file), exceptHolder, holderIndexes)) {
-            leased.add(new FileKey(fileSystem, new InodeId(first + offset)));
+        InodeRangeLeaseHolders range = range(RangeKey.of(file));
+        LeaseRecall inProgress = recalling.get(file);
+        if (range == null || !range.isLeasedByOthers(offsetInRange(file), exceptHolder)) {
+          continue;
+        }
+        if (inProgress != null) {
+          awaited.add(inProgress);
+          continue;
+        }
+        long first = file.inode().value() - offsetInRange(file);
+        for (int offset : range.recall(offsetInRange(file), exceptHolder)) {
+          FileKey recalled = new FileKey(fileSystem, new InodeId(first + offset));
+          if (!recalling.containsKey(recalled)) {
+            leased.add(recalled);
+            range.collectHolders(offset, holderIndexes);
           }
         }
       }
-      change = begin(session, files, leased, holderIndexes, woken);
+      if (!leased.isEmpty()) {
+        awaited.add(startRecall(leased, holderIndexes, woken));
+      }
+      change = changeAfter(awaited, session, files);
     }
     completeAll(woken);
     return change;
   }
 
+  /** Queues a recall for its holders. There is at least one, because none of them has ended. */
   @GuardedBy("this")
-  private InodeChange begin(
-      int session,
-      List<FileKey> files,
-      Set<FileKey> leased,
-      BitSet holderIndexes,
-      List<CompletableFuture<@Nullable Void>> woken) {
-    if (files.isEmpty()) {
-      return new InodeChange(session, files, CompletableFuture.completedFuture(null), 0);
+  private LeaseRecall startRecall(
+      Set<FileKey> leased, BitSet holderIndexes, List<CompletableFuture<@Nullable Void>> woken) {
+    LeaseRecall recall = new LeaseRecall(++lastNumber, leased, nanoTime.getAsLong());
+    for (FileKey file : leased) {
+      changes.begin(file, LeaseConflictTracker.SEVERAL);
+      recalling.put(file, recall);
     }
-    long now = nanoTime.getAsLong();
-    long wait = settled.isDone() ? 0 : settledAt - now;
-    if (leased.isEmpty()) {
-      return new InodeChange(session, files, settled, wait);
-    }
-    LeaseRecall recall = new LeaseRecall(++lastNumber, leased);
-    leased.forEach(file -> changes.begin(file, LeaseConflictTracker.SEVERAL));
-    recall.left = 1; // an extra count, held until the recall is queued for all holders
     for (LeaseHolder holder : holders.values()) {
       if (holderIndexes.get(holder.index)) {
         recall.left++;
         holder.recalls.add(recall);
         woken.add(holder.woken);
-        wait = Math.max(wait, holder.until - now);
+        recall.until += Math.max(0, holder.until - recall.until);
+        recall.unansweredSince +=
+            Math.min(0, holder.recalls.getFirst().began - recall.unansweredSince);
       }
     }
-    List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
-    acknowledgeRecall(recall, done);
-    if (!done.isEmpty()) { // all holders are gone
-      return new InodeChange(session, files, settled, wait);
+    counters.recalls.add(recall.left);
+    return recall;
+  }
+
+  @GuardedBy("this")
+  private InodeChange changeAfter(Set<LeaseRecall> awaited, int session, List<FileKey> files) {
+    if (files.isEmpty()) {
+      return new InodeChange(session, files, CompletableFuture.completedFuture(null), 0);
     }
-    CompletableFuture<@Nullable Void> recalled =
-        settled.isDone() ? recall.done : recall.done.thenCompose(forgotten -> settled);
+    long now = nanoTime.getAsLong();
+    long wait = settled.isDone() ? 0 : settledAt - now;
+    CompletableFuture<@Nullable Void> recalled = settled;
+    for (LeaseRecall recall : awaited) {
+      wait = Math.max(wait, recall.until - now);
+      recalled = recalled.thenCompose(earlier -> recall.done);
+    }
+    if (!awaited.isEmpty()) {
+      counters.waits.increment();
+      recalled =
+          recalled.whenComplete(
+              (done, failure) -> counters.waitNanos.add(nanoTime.getAsLong() - now));
+    }
     return new InodeChange(session, files, recalled, wait);
+  }
+
+  /**
+   * Returns whether a change of these inodes would wait for a holder that has already been silent
+   * for the given time, after a recall or since the start of the term.
+   */
+  public synchronized boolean isStalled(int fileSystem, Collection<InodeId> inodes, Duration time) {
+    long limit = nanoTime.getAsLong() - time.toNanos();
+    for (InodeId inode : inodes) {
+      LeaseRecall recall = recalling.get(new FileKey(fileSystem, inode));
+      if ((recall != null && recall.unansweredSince - limit <= 0)
+          || (!settled.isDone() && termBegan - limit <= 0)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   // ---- expiry and shutdown ----
@@ -593,9 +700,10 @@ public final class InodeLeaseTable {
     long now = nanoTime.getAsLong();
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     // lock per holder: there may be many, and other threads need the lock
-    for (LeaseHolder holder : holders()) {
+    for (LeaseHolder holder : holdersWithRecalls()) {
       synchronized (this) {
         if (!holder.recalls.isEmpty() && holder.until - now <= 0) {
+          counters.timeouts.increment();
           onUnresponsive.accept(holder.session);
           end(holder, done);
         }
@@ -607,17 +715,18 @@ public final class InodeLeaseTable {
     completeAll(done);
   }
 
-  private synchronized List<LeaseHolder> holders() {
-    return List.copyOf(holders.values());
+  private synchronized List<LeaseHolder> holdersWithRecalls() {
+    return holders.values().stream().filter(holder -> !holder.recalls.isEmpty()).toList();
   }
 
   @GuardedBy("this")
   private void end(LeaseHolder holder, List<CompletableFuture<@Nullable Void>> done) {
     holders.remove(holder.session);
     byLease.remove(holder.lease);
-    indexes.clear(holder.index);
-    ranges.values().forEach(range -> range.removeHolder(holder.index));
-    ranges.values().removeIf(InodeRangeLeaseHolders::isEmpty);
+    endedIndexes.set(holder.index);
+    if (endedIndexes.cardinality() >= ENDED_HOLDERS_MAX) {
+      sweep();
+    }
     holder.recalls.forEach(recall -> acknowledgeRecall(recall, done));
     holder.recalls.clear();
     done.add(holder.woken);
@@ -634,6 +743,7 @@ public final class InodeLeaseTable {
       holders.clear();
       byLease.clear();
       ranges.clear();
+      recalling.clear();
     }
     settled.complete(null);
     completeAll(done);

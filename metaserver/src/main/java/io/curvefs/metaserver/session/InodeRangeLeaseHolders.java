@@ -49,25 +49,24 @@ final class InodeRangeLeaseHolders {
   /**
    * Determines the recall for an inode that is about to change and is leased by other holders.
    *
-   * @param reliers receives the holders that must be sent the recall
    * @return the offsets to recall: the inode alone, or all inodes that other holders lease
    */
-  int[] recall(int offset, int exceptHolder, BitSet reliers) {
+  int[] recall(int offset, int exceptHolder) {
     recalled.set(offset);
-    int[] offsets =
-        recalled.cardinality() < CHANGES_MAX
-            ? new int[] {offset}
-            : IntStream.range(0, 1 << BITS)
-                .filter(each -> isLeasedByOthers(each, exceptHolder))
-                .toArray();
-    for (int each : offsets) {
-      if (this.reliers[each] == SEVERAL) {
-        reliers.or(holders);
-      } else {
-        reliers.set(this.reliers[each] - 1);
-      }
+    return recalled.cardinality() < CHANGES_MAX
+        ? new int[] {offset}
+        : IntStream.range(0, 1 << BITS)
+            .filter(each -> isLeasedByOthers(each, exceptHolder))
+            .toArray();
+  }
+
+  /** Adds the possible holders of a leased inode to a set. */
+  void collectHolders(int offset, BitSet result) {
+    if (reliers[offset] == SEVERAL) {
+      result.or(holders);
+    } else {
+      result.set(reliers[offset] - 1);
     }
-    return offsets;
   }
 
   IntStream leasedOffsets() {
@@ -78,15 +77,18 @@ final class InodeRangeLeaseHolders {
     reliers[offset] = NO_HOLDER;
   }
 
-  void removeHolder(int holder) {
-    if (holders.get(holder)) {
-      holders.clear(holder);
-      for (int offset = 0; offset < reliers.length; offset++) {
-        if (reliers[offset] == holder + 1) {
-          reliers[offset] = NO_HOLDER;
-        }
+  /** Returns whether this removed the range's last lease. */
+  boolean removeHolders(BitSet ended) {
+    if (!holders.intersects(ended)) {
+      return false;
+    }
+    holders.andNot(ended);
+    for (int offset = 0; offset < reliers.length; offset++) {
+      if (holders.isEmpty() || (reliers[offset] > 0 && ended.get(reliers[offset] - 1))) {
+        reliers[offset] = NO_HOLDER;
       }
     }
+    return isEmpty();
   }
 
   boolean isEmpty() {

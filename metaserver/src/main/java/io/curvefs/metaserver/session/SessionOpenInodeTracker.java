@@ -4,11 +4,9 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -30,9 +28,13 @@ public final class SessionOpenInodeTracker {
   /** An inode of one of the group's file systems. */
   public record FileKey(int fileSystem, InodeId inode) {}
 
-  /** Each open file, with the number of its last open by session. */
+  /** Each session's open files, with the number of their last open. */
   @GuardedBy("this")
-  private final Map<FileKey, Map<SessionId, Long>> opens = new HashMap<>();
+  private final Map<SessionId, Map<FileKey, Long>> bySession = new HashMap<>();
+
+  /** Each open file, with the number of sessions that have it open. */
+  @GuardedBy("this")
+  private final Map<FileKey, Integer> opens = new HashMap<>();
 
   /**
    * Files that count as open for a mount that has lost its session, with the time at which they
@@ -75,7 +77,11 @@ public final class SessionOpenInodeTracker {
     if (blockedOpens.containsKey(file)) {
       return false;
     }
-    opens.computeIfAbsent(file, f -> new HashMap<>()).merge(session, number, Math::max);
+    Map<FileKey, Long> files = bySession.computeIfAbsent(session, s -> new HashMap<>());
+    if (!files.containsKey(file)) {
+      opens.merge(file, 1, Integer::sum);
+    }
+    files.merge(file, number, Math::max);
     return true;
   }
 
@@ -95,14 +101,16 @@ public final class SessionOpenInodeTracker {
 
   /** Records the close of an open with this or a smaller sequence number. */
   public synchronized void close(FileKey file, SessionId session, long number) {
-    Map<SessionId, Long> openers = opens.get(file);
-    if (openers == null) {
+    Map<FileKey, Long> files = bySession.getOrDefault(session, Map.of());
+    Long last = files.get(file);
+    if (last == null || last > number) {
       return;
     }
-    openers.computeIfPresent(session, (s, last) -> last <= number ? null : last);
-    if (openers.isEmpty()) {
-      opens.remove(file);
+    files.remove(file);
+    if (files.isEmpty()) {
+      bySession.remove(session);
     }
+    opens.computeIfPresent(file, (f, sessions) -> sessions == 1 ? null : sessions - 1);
   }
 
   /**
@@ -121,8 +129,7 @@ public final class SessionOpenInodeTracker {
 
   /** Whether the session is known to hold the file open. */
   public synchronized boolean isOpenBy(FileKey file, SessionId session) {
-    Map<SessionId, Long> openers = opens.get(file);
-    return openers != null && openers.containsKey(session);
+    return bySession.getOrDefault(session, Map.of()).containsKey(file);
   }
 
   /** Whether everything that the session holds open is known. */
@@ -149,14 +156,7 @@ public final class SessionOpenInodeTracker {
   }
 
   private synchronized List<FileKey> openBy(SessionId session) {
-    List<FileKey> files = new ArrayList<>();
-    opens.forEach(
-        (file, openers) -> {
-          if (openers.containsKey(session)) {
-            files.add(file);
-          }
-        });
-    return files;
+    return List.copyOf(bySession.getOrDefault(session, Map.of()).keySet());
   }
 
   /** Closes the files that have been retained for {@link #RETENTION}. */
@@ -171,14 +171,7 @@ public final class SessionOpenInodeTracker {
 
   @GuardedBy("this")
   private void closeAll(SessionId session, long upTo) {
-    Iterator<Map<SessionId, Long>> all = opens.values().iterator();
-    while (all.hasNext()) {
-      Map<SessionId, Long> openers = all.next();
-      openers.computeIfPresent(session, (s, number) -> number <= upTo ? null : number);
-      if (openers.isEmpty()) {
-        all.remove();
-      }
-    }
+    openBy(session).forEach(file -> close(file, session, upTo));
   }
 
   /**

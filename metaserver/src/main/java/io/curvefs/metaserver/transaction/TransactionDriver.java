@@ -24,6 +24,7 @@ import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -32,7 +33,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,8 +46,7 @@ import org.slf4j.LoggerFactory;
  * log entry that validates, locks and records its part. Then one entry in the home group changes
  * the home group's rows and serves as the commit decision. Finally, the other groups finish. A
  * group that finds a prepared transaction queries the home group for the outcome; if the home group
- * has neither a decision nor a running driver, the transaction can never commit. Blocking; one call
- * per transaction.
+ * has neither a decision nor a running driver, the transaction can never commit. Thread-safe.
  *
  * @param random adds jitter to the backoff of conflicting transactions
  */
@@ -54,46 +56,71 @@ public record TransactionDriver(
     TransactionFinisher finisher,
     RandomGenerator random) {
   private static final Logger log = LoggerFactory.getLogger(TransactionDriver.class);
-  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 64);
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 256);
   private static final Effect LOCK =
       Effect.newBuilder().setHoldRenameLock(HoldRenameLock.getDefaultInstance()).build();
 
   /**
-   * Executes a request, retrying on conflicts.
+   * Executes a request, retrying on conflicts. Each attempt blocks one of the threads; the waits
+   * between attempts block none.
    *
-   * @return the outcome of the decision entry
-   * @throws ErrorCodeException with the operation's errno, or BUSY if the deadline expires first
-   * @throws NotLeaderException if the home group's leader has changed; the outcome is then unknown
+   * @return the outcome of the decision entry. Fails with the operation's errno, with BUSY if the
+   *     deadline expires first, or with {@link NotLeaderException} if the home group's leader has
+   *     changed; the outcome is then unknown
    */
-  public Outcome run(
+  public CompletableFuture<Outcome> run(
       MetadataRaftGroup home,
       LeaderState leadership,
       MutateRequest request,
       RequestId requestId,
-      Deadline deadline)
-      throws ErrorCodeException, NotLeaderException {
-    for (int attempt = 0; ; attempt++) {
-      TransactionAttempt transaction =
-          new TransactionAttempt(home, leadership, request, requestId, deadline);
-      Optional<Outcome> outcome = transaction.run();
-      if (outcome.isPresent()) {
-        return outcome.get();
-      }
-      backOff(attempt, deadline);
-    }
+      Deadline deadline,
+      Executor threads) {
+    return attempt(
+        0,
+        () -> new TransactionAttempt(home, leadership, request, requestId, deadline),
+        deadline,
+        threads);
   }
 
-  private void backOff(int attempt, Deadline deadline) throws ErrorCodeException {
-    if (deadline.hasPassed()) {
-      throw new ErrorCodeException(
-          ErrorCode.BUSY, "concurrent changes to the same directory entries are in progress");
-    }
-    try {
-      TimeUnit.MILLISECONDS.sleep(1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
-    }
+  private CompletableFuture<Outcome> attempt(
+      int number, Supplier<TransactionAttempt> attempts, Deadline deadline, Executor threads) {
+    return CompletableFuture.completedFuture(attempts)
+        .thenComposeAsync(
+            source -> {
+              if (deadline.hasPassed()) { // the client has already retried
+                return RpcErrors.failedWith(
+                    ErrorCode.BUSY,
+                    number == 0
+                        ? "the request timed out"
+                        : "concurrent changes to the same directory entries are in progress");
+              }
+              TransactionAttempt transaction = source.get();
+              try {
+                return transaction
+                    .run()
+                    .map(CompletableFuture::completedFuture)
+                    .orElseGet(
+                        () ->
+                            backOff(number, transaction.stalledRecalls, deadline)
+                                .thenCompose(
+                                    passed -> attempt(number + 1, source, deadline, threads)));
+              } catch (ErrorCodeException | NotLeaderException e) {
+                return CompletableFuture.failedFuture(e);
+              }
+            },
+            threads);
+  }
+
+  private CompletableFuture<Boolean> backOff(
+      int attempt, CompletableFuture<?> recalls, Deadline deadline) {
+    long millis = 1L + random.nextInt((int) BACKOFF_MILLIS.delay(attempt));
+    return recalls
+        .thenApply(recalled -> true)
+        .completeOnTimeout(true, deadline.left().toNanos(), TimeUnit.NANOSECONDS)
+        .thenCompose(
+            ready ->
+                new CompletableFuture<Boolean>()
+                    .completeOnTimeout(true, millis, TimeUnit.MILLISECONDS));
   }
 
   /** One attempt, which runs as a separate transaction. */
@@ -108,6 +135,9 @@ public record TransactionDriver(
     private final Set<RaftGroupId> prepared = new LinkedHashSet<>();
     private int parts;
     private boolean renameLock;
+
+    /** The recalls in the home group that must end before another attempt can succeed. */
+    private CompletableFuture<?> stalledRecalls = CompletableFuture.completedFuture(null);
 
     TransactionAttempt(
         MetadataRaftGroup home,
@@ -140,6 +170,11 @@ public record TransactionDriver(
         }
         Map<RaftGroupId, List<Effect>> byGroup = byGroup(plan);
         List<Effect> ours = byGroup.remove(home.id());
+        stalledRecalls =
+            home.awaitStalledRecalls(leadership, fileSystem, ours == null ? List.of() : ours);
+        if (!stalledRecalls.isDone()) {
+          return Optional.empty();
+        }
         for (Map.Entry<RaftGroupId, List<Effect>> theirs : byGroup.entrySet()) {
           Outcome ready = prepare(theirs.getKey(), theirs.getValue());
           if (ready.getKind() != Outcome.Kind.APPLIED) {

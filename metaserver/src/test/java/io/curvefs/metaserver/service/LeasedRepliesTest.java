@@ -7,6 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -25,7 +26,8 @@ class LeasedRepliesTest {
 
   private long now;
   private final InodeLeaseTable leases =
-      new InodeLeaseTable(1, LeasePeriods.DEFAULT, List.of(), () -> now, session -> {});
+      new InodeLeaseTable(
+          1, LeasePeriods.DEFAULT, List.of(), () -> now, session -> {}, new RecallCounters());
 
   @Test
   void files_of_a_page_that_are_just_being_removed_are_not_leased() {

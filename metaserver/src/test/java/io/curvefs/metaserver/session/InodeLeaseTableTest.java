@@ -8,6 +8,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
@@ -19,10 +20,12 @@ class InodeLeaseTableTest {
 
   private long now = 1_000_000_000_000L;
   private final List<SessionId> silent = new ArrayList<>();
+  private final RecallCounters counters = new RecallCounters();
   private final InodeLeaseTable leases = table(List.of());
 
   private InodeLeaseTable table(List<SessionId> earlier) {
-    return new InodeLeaseTable(5, LeasePeriods.DEFAULT, earlier, () -> now, silent::add, 256 << 20);
+    return new InodeLeaseTable(
+        5, LeasePeriods.DEFAULT, earlier, () -> now, silent::add, counters, 256 << 20);
   }
 
   private static List<InodeId> inodes(long first, long count) {
@@ -36,6 +39,63 @@ class InodeLeaseTableTest {
 
   private InodeLeaseTable.InodeChange change(InodeId inode) {
     return leases.begin(FILE_SYSTEM, List.of(inode));
+  }
+
+  @Test
+  void later_changes_join_the_recall_that_waits_for_a_dead_holder() {
+    List<SessionId> live = IntStream.rangeClosed(2, 100).mapToObj(SessionId::new).toList();
+    refused(ONE, List.of(FILE));
+    live.forEach(session -> refused(session, List.of(FILE)));
+    List<InodeLeaseTable.InodeChange> changes = new ArrayList<>();
+    int delivered = 0;
+    for (SessionId writer : live) {
+      changes.add(leases.begin(FILE_SYSTEM, List.of(FILE), writer));
+      for (SessionId holder : live) {
+        InodeLeaseTable.PendingRecalls pending = leases.pendingRecalls(holder);
+        delivered += pending.inodes().size();
+        leases.acknowledgeRecall(holder, pending.number());
+      }
+    }
+    assertThat(delivered).isEqualTo(99);
+    assertThat(changes).noneMatch(change -> change.recalled().isDone());
+    now += changes.get(98).maxWaitNanos();
+    leases.expire();
+    assertThat(changes).allMatch(change -> change.recalled().isDone());
+    assertThat(counters.recalls()).isEqualTo(100);
+    assertThat(counters.waits()).isEqualTo(99);
+    assertThat(counters.waitSeconds()).isEqualTo(990);
+    assertThat(counters.timeouts()).isEqualTo(1);
+  }
+
+  @Test
+  void only_the_recalls_of_a_silent_holder_are_stalled() {
+    Duration second = Duration.ofSeconds(1);
+    refused(ONE, List.of(FILE, new InodeId(2000)));
+    refused(OTHER, inodes(3000, 1));
+    change(FILE);
+    assertThat(leases.isStalled(FILE_SYSTEM, List.of(FILE), second)).isFalse();
+    now += second.toNanos();
+    change(new InodeId(2000));
+    change(new InodeId(3000));
+    assertThat(leases.isStalled(FILE_SYSTEM, inodes(2000, 1), second)).isTrue();
+    assertThat(leases.isStalled(FILE_SYSTEM, inodes(3000, 1), second)).isFalse();
+  }
+
+  @Test
+  void ended_holders_share_table_scans_and_pass_no_lease_to_later_ones() {
+    refused(ONE, List.of(FILE));
+    for (int i = 10; i < 1010; i++) {
+      refused(new SessionId(i), List.of(FILE, new InodeId(i * 256L)));
+      leases.removeSession(new SessionId(i));
+    }
+    assertThat(leases.sweeps()).isEqualTo(3);
+    refused(OTHER, inodes(1009 * 256, 1));
+    assertThat(leases.begin(FILE_SYSTEM, inodes(1009 * 256, 1), OTHER).recalled()).isDone();
+    for (int i = 10; i < 1009; i++) {
+      assertThat(change(new InodeId(i * 256L)).recalled()).isDone();
+    }
+    assertThat(change(FILE).recalled()).isNotDone();
+    assertThat(counters.recalls()).isEqualTo(1);
   }
 
   @Test
@@ -150,7 +210,8 @@ class InodeLeaseTableTest {
   @Test
   void the_smallest_heap_of_a_metaserver_leases_five_million_files_in_one_group() {
     InodeLeaseTable table =
-        new InodeLeaseTable(5, LeasePeriods.DEFAULT, List.of(), () -> now, silent::add, 495 << 20);
+        new InodeLeaseTable(
+            5, LeasePeriods.DEFAULT, List.of(), () -> now, silent::add, counters, 495 << 20);
     List<InodeId> oneOfEachRange =
         LongStream.rangeClosed(1, 5_500_000 >> 8).mapToObj(i -> new InodeId(i << 8)).toList();
     long lease = table.renew(ONE).lease();
@@ -175,7 +236,8 @@ class InodeLeaseTableTest {
   void a_leader_with_shortened_periods_waits_the_default_only_for_leases_of_earlier_terms() {
     LeasePeriods periods =
         new LeasePeriods(Duration.ofSeconds(6), Duration.ofSeconds(5), Duration.ofMillis(1));
-    InodeLeaseTable table = new InodeLeaseTable(5, periods, List.of(OTHER), () -> now, silent::add);
+    InodeLeaseTable table =
+        new InodeLeaseTable(5, periods, List.of(OTHER), () -> now, silent::add, counters);
     InodeLeaseTable.InodeChange first = table.begin(FILE_SYSTEM, List.of(FILE));
     now += LeasePeriods.DEFAULT.metadata().toNanos() - 1;
     table.expire();

@@ -17,6 +17,18 @@ class SessionOpenInodeTrackerTest {
   private final SessionOpenInodeTracker opens = new SessionOpenInodeTracker(List.of());
 
   @Test
+  void a_file_stays_open_until_the_last_session_has_closed_it() {
+    opens.open(FILE, ONE, 1);
+    opens.open(FILE, TWO, 1);
+    opens.open(FILE, TWO, 2);
+    opens.close(FILE, ONE, 1);
+    opens.removeSession(ONE);
+    assertThat(opens.isOpen(FILE)).isTrue();
+    opens.removeSession(TWO);
+    assertThat(opens.size()).isZero();
+  }
+
+  @Test
   void a_file_cannot_be_opened_until_every_change_that_has_shut_it_has_ended() {
     assertThat(opens.tryBlockOpens(FILE)).isTrue();
     assertThat(opens.tryBlockOpens(FILE)).isTrue();

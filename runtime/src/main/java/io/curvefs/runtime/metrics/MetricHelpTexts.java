@@ -106,6 +106,10 @@ final class MetricHelpTexts {
       curvefs.group.bytes Bytes of the files in the group; 0 unless this server leads it.
       curvefs.group.open.files Files that some mount holds open; 0 unless this server leads.
       curvefs.group.name.waits Attempts to rename or remove a name that another kernel cached.
+      curvefs.group.recalls Recalls of metadata leases, counted once for each holder.
+      curvefs.group.recall.waits Changes that waited for a lease recall.
+      curvefs.group.recall.wait.seconds Total time that changes waited for lease recalls.
+      curvefs.group.recall.timeouts Lease holders that did not acknowledge a recall in time.
       curvefs.group.garbage.rows Rows whose objects are to be deleted, up to 10,000; leader only.
       curvefs.group.orphans Unlinked files that may be open, up to 10,000; leader only.
       curvefs.space.total.bytes Space on volumes that the group holds; leader only.

@@ -7,6 +7,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.testing.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -88,7 +89,13 @@ class LeasesModelTest {
       this.term = term;
       this.rows = rows;
       this.leases =
-          new InodeLeaseTable(term, LeasePeriods.DEFAULT, earlier, () -> now, reported::remove);
+          new InodeLeaseTable(
+              term,
+              LeasePeriods.DEFAULT,
+              earlier,
+              () -> now,
+              reported::remove,
+              new RecallCounters());
     }
 
     /** Whether a majority confirms it. */
