@@ -1,6 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.id.InodeId;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.LongSupplier;
@@ -57,16 +58,16 @@ final class CacheExpiry {
   }
 
   /** See {@link MetadataReadLeaseTracker#isHeld}. */
-  boolean isHeld(int epoch) {
-    return leases.isHeld(epoch);
+  boolean isHeld(int epoch, InodeId inode) {
+    return leases.isHeld(epoch, inode, 0);
   }
 
   boolean isLeased(CachedValue value) {
-    return leases.isHeld(value.epoch);
+    return staysLeased(value, 0);
   }
 
   boolean staysLeased(CachedValue value, long nanos) {
-    return leases.isHeld(value.epoch, nanos);
+    return leases.isHeld(value.epoch, value.leasedInode, nanos);
   }
 
   boolean isFresh(CachedValue value) {

@@ -84,6 +84,7 @@ final class CachedDirectory {
 
   CachedDirectory(InodeId id, CacheSpace space, CacheExpiry expiry) {
     this.id = id;
+    range.leasedInode = id;
     this.expiry = expiry;
     this.entries = new PackedMap(space);
   }
@@ -113,6 +114,9 @@ final class CachedDirectory {
       dentry.epoch = range.epoch;
       dentry.wasLeased = true;
       dentry.isRecalled = false;
+    }
+    if (dentry != null) {
+      dentry.leasedInode = id;
     }
     return dentry;
   }
@@ -152,6 +156,7 @@ final class CachedDirectory {
   private int put(
       ByteString name, CachedDentry dentry, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     setLease(dentry, leased);
+    dentry.leasedInode = id;
     if (dentry.child == 0 && (isLeasedInRange(name) || !expiry.isFresh(dentry))) {
       entries.remove(name.toByteArray());
       return 0;
@@ -226,6 +231,7 @@ final class CachedDirectory {
     end = ByteString.EMPTY;
     isComplete = false;
     range = new ListedRange();
+    range.leasedInode = id;
   }
 
   /**

@@ -2,6 +2,8 @@ package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
+import io.curvefs.id.InodeId;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The fields of a cached inode or directory entry that {@link CacheExpiry} evaluates. An instance
@@ -20,6 +22,9 @@ abstract class CachedValue {
 
   /** The epoch of the lease that covers the value, or 0 if none does or the value has changed. */
   int epoch;
+
+  /** The inode whose lease covers the value, or null if unknown. Not stored. */
+  @Nullable InodeId leasedInode;
 
   boolean wasLeased;
 

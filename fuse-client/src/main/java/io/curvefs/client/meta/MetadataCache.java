@@ -112,14 +112,22 @@ public final class MetadataCache {
     return now != null && expiry.isLeased(now) && now.version == known.childVersion;
   }
 
+  private @Nullable CachedInode cached(InodeId inode) {
+    CachedInode known = inodes.get(inode);
+    if (known != null) {
+      known.leasedInode = inode;
+    }
+    return known;
+  }
+
   private @Nullable CachedInode inodeOf(CachedDentry dentry) {
     InodeId child = dentry.childId();
-    return child == null ? null : inodes.get(child);
+    return child == null ? null : cached(child);
   }
 
   /** Whether a name leads to an inode whose lease does not expire within the given time. */
   boolean staysLeased(InodeId parent, ByteString name, InodeId child, long nanos) {
-    CachedInode inode = inodes.get(child);
+    CachedInode inode = cached(child);
     if (inode == null || !expiry.staysLeased(inode, nanos)) {
       return false;
     }
@@ -160,13 +168,13 @@ public final class MetadataCache {
    * the cache. Otherwise returns null, because refetching the page also fetches all its attributes.
    */
   @Nullable DirectoryPage page(InodeId directory, ByteString after) {
-    CachedInode last = inodes.get(directory);
+    CachedInode last = cached(directory);
     DirectoryPage page = directories.page(directory, after, last == null ? 0 : last.version);
     return page != null && page.entries().stream().allMatch(this::hasFreshInode) ? page : null;
   }
 
   private boolean hasFreshInode(DirectoryEntry entry) {
-    CachedInode inode = inodes.get(new InodeId(entry.getDentry().getChild()));
+    CachedInode inode = cached(new InodeId(entry.getDentry().getChild()));
     return inode != null && expiry.isFresh(inode);
   }
 
@@ -272,7 +280,7 @@ public final class MetadataCache {
     if (inResponse != null && response.leased(child) != null) {
       return inResponse.version();
     }
-    CachedInode known = inodes.get(child);
+    CachedInode known = cached(child);
     return known != null && known.cachedSequence <= requestSequence ? known.version : 0;
   }
 
@@ -293,7 +301,7 @@ public final class MetadataCache {
 
   /** Returns the cached attributes, or null on a cache miss. */
   @Nullable Attributes attributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
+    CachedInode known = cached(inode);
     if (known == null) {
       return null;
     }
@@ -312,7 +320,7 @@ public final class MetadataCache {
    * on a cache miss.
    */
   @Nullable Attributes peekAttributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
+    CachedInode known = cached(inode);
     if (known == null || !expiry.canServe(known, attributeNanos)) {
       return null;
     }
@@ -322,19 +330,19 @@ public final class MetadataCache {
 
   /** Whether {@link #attributes} would hit now, possibly only once. */
   boolean canServeAttributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
+    CachedInode known = cached(inode);
     return known != null && expiry.canServe(known, attributeNanos);
   }
 
   /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
   @Nullable Attributes leasedAttributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
+    CachedInode known = cached(inode);
     return known != null && expiry.isLeased(known) ? known.attributes(inode) : null;
   }
 
   /** Returns the last cached attributes, regardless of age. */
   @Nullable Attributes lastAttributes(InodeId inode) {
-    CachedInode known = inodes.get(inode);
+    CachedInode known = cached(inode);
     return known == null ? null : known.attributes(inode);
   }
 
@@ -496,10 +504,10 @@ public final class MetadataCache {
 
   /** Whether {@link #open} would hit now. */
   boolean canOpen(InodeId file) {
-    CachedInode known = inodes.get(file);
+    CachedInode known = cached(file);
     return known != null
         && known.hasChunks()
-        && (expiry.isHeld(known.chunksEpoch) || areChunksFresh(known));
+        && (expiry.isHeld(known.chunksEpoch, file) || areChunksFresh(known));
   }
 
   /**
@@ -508,11 +516,11 @@ public final class MetadataCache {
    */
   @Nullable OpenedInode open(InodeId file) {
     long now = LeaseClock.nanos(); // first, so that it precedes any change that the lookup misses
-    CachedInode known = inodes.get(file);
+    CachedInode known = cached(file);
     if (known == null || !known.hasChunks()) {
       return null;
     }
-    boolean isLeased = expiry.isHeld(known.chunksEpoch);
+    boolean isLeased = expiry.isHeld(known.chunksEpoch, file);
     return isLeased || areChunksFresh(known)
         ? new OpenedInode(
             known.attributes(file),

@@ -145,6 +145,11 @@ final class MutationSender {
     return !claim.isLost();
   }
 
+  /** Whether all metaservers check the {@link MutationScopes scope} of a mutation. */
+  boolean supportsScopes() {
+    return routes.current().getMutationScopes();
+  }
+
   Deadline deadline() {
     return Deadline.in(operationTimeout);
   }
@@ -291,6 +296,9 @@ final class MutationSender {
       this.request = request.clearSequence();
       this.claim = claim;
       this.owner = owner;
+      if (supportsScopes()) {
+        MutationScopes.declare(request, where);
+      }
     }
 
     MutationResult run() throws ErrorCodeException {
@@ -451,7 +459,11 @@ final class MutationSender {
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
       request.setTime(clock.now());
     }
-    MetadataReadLeaseTracker.PendingMutation change = leases.beginMutation(group);
+    if (supportsScopes()) {
+      MutationScopes.declareIfEmpty(request);
+    }
+    MetadataReadLeaseTracker.PendingMutation change =
+        leases.beginMutation(group, MutationScopes.of(request));
     request.setLease(change.lease());
     BlockReservationRetryQueue.SlottedRequest slotted =
         new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());
@@ -555,7 +567,7 @@ final class MutationSender {
   private MutationResult changed(
       MutateReply reply, MetadataReadLeaseTracker.PendingMutation change) {
     if (reply.getChangedBefore()) {
-      leases.invalidateAll();
+      leases.invalidateScope(change);
     }
     List<InodeId> inodes = reply.getChangedList().stream().map(InodeId::new).toList();
     MetadataReadLeaseTracker.LeaseStamp leased = leases.completeMutation(change, inodes);

@@ -68,7 +68,7 @@ public final class NamespaceClient {
     this.directoryNames = cache.directories();
     this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
     this.locks = new LockClient(meta, cache);
-    this.mutator = new NamespaceMutator(meta, cache, removed);
+    this.mutator = new NamespaceMutator(meta, cache, removed, options);
     this.batches = new BatchClient(meta, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }

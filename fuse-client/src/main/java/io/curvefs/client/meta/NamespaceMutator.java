@@ -30,13 +30,19 @@ public final class NamespaceMutator {
   private final MetaClient meta;
   private final MutationSender changes;
   private final MetadataCache cache;
+  private final boolean opensNeedLease;
   private final DirectoryListingCache names;
   private final Cache<InodeId, Attributes> removed;
 
   /**
    * @param removed receives the inodes that this mount removes, except regular files
    */
-  NamespaceMutator(MetaClient meta, MetadataCache cache, Cache<InodeId, Attributes> removed) {
+  NamespaceMutator(
+      MetaClient meta,
+      MetadataCache cache,
+      Cache<InodeId, Attributes> removed,
+      MetaOptions options) {
+    this.opensNeedLease = options.openCache().isZero();
     this.meta = meta;
     this.changes = meta.mutations();
     this.cache = cache;
@@ -109,15 +115,18 @@ public final class NamespaceMutator {
    * Runs a mutation that removes a link and so may delete a file. The file's cached chunks are
    * dropped before the removal ends, because opens from the cache are allowed again after that.
    */
-  private MutationResult removing(@Nullable LookupResult previous, MutationCall action)
+  private MutationResult removing(
+      @Nullable LookupResult previous, InodeId parent, MutateRequest.Builder request)
       throws ErrorCodeException {
     return meta.opens()
         .removing(
             previous != null && previous.isLeased()
                 ? new OpenFileClient.RemovalTarget(previous.child())
                 : null,
+            // Only a lease makes the leader ask about the cached opens outside the scope.
+            opensNeedLease ? MutationScopes.of(request) : null,
             () -> {
-              MutationResult changed = action.run();
+              MutationResult changed = removeName(parent, request);
               if (previous != null && previous.child() != null) {
                 cache.invalidateChunks(previous.child());
               }
@@ -158,6 +167,22 @@ public final class NamespaceMutator {
     cache.expire(previous.child());
   }
 
+  /** Sets the {@link MutationScopes scope} of a request that removes a name, if that is cached. */
+  private void declareScope(MutateRequest.Builder request, InodeId parent, ByteString name) {
+    CachedDentry last = names.peek(parent, name);
+    if (last != null && last.child != 0 && changes.supportsScopes()) {
+      addToScope(request, parent, last);
+    }
+  }
+
+  private static void addToScope(
+      MutateRequest.Builder request, InodeId parent, @Nullable CachedDentry last) {
+    request.getScopeBuilder().addInodes(parent.value());
+    if (last != null && last.child != 0) {
+      request.getScopeBuilder().addInodes(last.child);
+    }
+  }
+
   private MutationResult removeName(InodeId parent, MutateRequest.Builder request)
       throws ErrorCodeException {
     long start = System.nanoTime();
@@ -174,11 +199,9 @@ public final class NamespaceMutator {
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
-    MutationResult changed =
-        mutateEntry(
-            parent,
-            name,
-            () -> removing(known, () -> removeName(parent, mutation().setUnlink(unlink))));
+    MutateRequest.Builder request = mutation().setUnlink(unlink);
+    declareScope(request, parent, name);
+    MutationResult changed = mutateEntry(parent, name, () -> removing(known, parent, request));
     changed(parent, name, null, changed);
     expireRemoved(known);
     cache.putMutatedParent(changed);
@@ -190,8 +213,9 @@ public final class NamespaceMutator {
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
-    MutationResult changed =
-        mutateEntry(parent, name, () -> removeName(parent, mutation().setRemoveDir(remove)));
+    MutateRequest.Builder request = mutation().setRemoveDir(remove);
+    declareScope(request, parent, name);
+    MutationResult changed = mutateEntry(parent, name, () -> removeName(parent, request));
     changed(parent, name, null, changed);
     expireRemoved(known);
     cache.putMutatedParent(changed);
@@ -206,6 +230,7 @@ public final class NamespaceMutator {
     MutationResult changed =
         meta.opens()
             .removing(
+                null,
                 null,
                 () -> {
                   try {
@@ -281,9 +306,13 @@ public final class NamespaceMutator {
             .setNewParent(newParent.value())
             .setNewName(newName);
     MutateRequest.Builder mutation = request.apply(rename);
+    declareScope(mutation, parent, name);
+    if (mutation.hasScope()) {
+      addToScope(mutation, newParent, names.peek(newParent, newName));
+    }
     MutationResult changed = null;
     try {
-      changed = removing(replaced, () -> removeName(parent, mutation));
+      changed = removing(replaced, parent, mutation);
       if (!mutation.hasExchange()) {
         expireRemoved(replaced);
       }

@@ -10,6 +10,7 @@ import io.curvefs.proto.Open;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
+import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -86,7 +87,8 @@ public final class OpenFileClient {
    * Opens a file locally, without a request, until {@link #closed}. The open is reported with the
    * next heartbeat or by {@link #removing}.
    *
-   * @return false if a removal is in flight, in which case the caller must send an open request
+   * @return false if a removal in flight may affect it, in which case the caller must send an open
+   *     request
    */
   boolean openLocally(InodeId inode) throws ErrorCodeException {
     useGroup.accept(routes.groupOf(inode));
@@ -132,10 +134,12 @@ public final class OpenFileClient {
    * open.
    *
    * @param target the target, or null if unknown
+   * @param scope the inodes that must not be opened locally meanwhile, or null for all
    */
-  MutationResult removing(@Nullable RemovalTarget target, MutationCall removal)
+  MutationResult removing(
+      @Nullable RemovalTarget target, @Nullable List<InodeId> scope, MutationCall removal)
       throws ErrorCodeException {
-    openFiles.beginRemoval();
+    openFiles.beginRemoval(scope);
     try {
       if (target == null ? openFiles.hasUnreportedOpens() : openFiles.isUnreported(target.inode)) {
         mutations.inSession(
@@ -146,7 +150,7 @@ public final class OpenFileClient {
       }
       return removal.run();
     } finally {
-      openFiles.endRemoval();
+      openFiles.endRemoval(scope);
     }
   }
 }

@@ -50,9 +50,9 @@ final class OpenFileTracker {
   @GuardedBy("this")
   private final Set<InodeId> unreported = new HashSet<>();
 
-  /** The number of in-flight requests that remove directory entries. */
+  /** The scope of each in-flight request that removes directory entries. */
   @GuardedBy("this")
-  private int removals;
+  private final List<@Nullable List<InodeId>> removals = new ArrayList<>();
 
   /** The number of in-flight reports of open files. */
   @GuardedBy("this")
@@ -130,14 +130,16 @@ final class OpenFileTracker {
   /**
    * Marks the start of a removal of directory entries. Only the metaservers can determine which
    * files survive it.
+   *
+   * @param scope the inodes that it may remove without a recall, or null for all
    */
-  synchronized void beginRemoval() {
-    removals++;
+  synchronized void beginRemoval(@Nullable List<InodeId> scope) {
+    removals.add(scope);
   }
 
   /** Marks the end of a removal. Must follow each {@link #beginRemoval}. */
-  synchronized void endRemoval() {
-    removals--;
+  synchronized void endRemoval(@Nullable List<InodeId> scope) {
+    removals.remove(scope);
   }
 
   /**
@@ -147,7 +149,9 @@ final class OpenFileTracker {
    */
   synchronized boolean openLocally(InodeId inode) {
     OpenState state = open.get(inode);
-    if (state == null && removals > 0) {
+    if (state == null
+        && !removals.isEmpty()
+        && removals.stream().anyMatch(scope -> scope == null || scope.contains(inode))) {
       return false;
     }
     if (state == null) {

@@ -24,6 +24,18 @@ class OpenFileTrackerTest {
   }
 
   @Test
+  void a_removal_prevents_local_opens_only_in_its_scope() {
+    files.beginRemoval(List.of(FILE));
+    assertThat(files.openLocally(FILE)).isFalse();
+    assertThat(files.openLocally(new InodeId(9001))).isTrue();
+    files.beginRemoval(null);
+    assertThat(files.openLocally(new InodeId(9002))).isFalse();
+    files.endRemoval(null);
+    files.endRemoval(List.of(FILE));
+    assertThat(files.openLocally(FILE)).isTrue();
+  }
+
+  @Test
   @Timeout(60)
   void a_close_is_waited_for_while_its_message_is_under_way() throws Exception {
     open();

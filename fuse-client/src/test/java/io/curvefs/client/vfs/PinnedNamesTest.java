@@ -170,6 +170,46 @@ class PinnedNamesTest {
   }
 
   @Test
+  void other_files_are_opened_from_the_cache_while_a_rename_waits() throws Exception {
+    InodeId sample = make(ROOT, "sample", FileType.REGULAR).id();
+    try (LocalMount loader = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory())) {
+      // Repeated, because a starved mount can lose its lease.
+      WritebackFixture.awaitThat(
+          "a waiting rename without an open request",
+          () -> {
+            String entry = "checkpoint" + ++number;
+            make(ROOT, entry, FileType.REGULAR);
+            pin(entry);
+            loader.vfs.paths().lookup(ROOT, name(entry));
+            WritebackFixture.awaitThat("a cached open", () -> opensFromCache(loader, sample));
+            double waits = cluster.nameWaits();
+            FutureTask<Boolean> rename =
+                new FutureTask<>(
+                    () -> {
+                      loader.vfs.entries().rename(ROOT, name(entry), ROOT, name(entry + ".old"));
+                      return cluster.nameWaits() > waits;
+                    });
+            new Thread(rename).start();
+            AtomicLong misses = new AtomicLong();
+            WritebackFixture.awaitThat(
+                "the rename",
+                () -> {
+                  misses.addAndGet(opensFromCache(loader, sample) ? 0 : 1);
+                  return rename.isDone();
+                });
+            return rename.get() && misses.get() == 0;
+          });
+    }
+  }
+
+  private static boolean opensFromCache(LocalMount mount, InodeId file) throws IOException {
+    double before = mount.requests("OPEN");
+    mount.namespace.openCached(file);
+    mount.namespace.close(file);
+    return mount.requests("OPEN") == before;
+  }
+
+  @Test
   void nothing_waits_for_its_own_kernel_or_for_a_name_that_it_keeps() throws Exception {
     make(ROOT, "own", FileType.REGULAR);
     InodeId kept = make(ROOT, "kept", FileType.REGULAR).id();

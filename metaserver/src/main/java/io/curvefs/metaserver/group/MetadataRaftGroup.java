@@ -211,6 +211,7 @@ public final class MetadataRaftGroup {
    * directly. Returns CONFLICT if an effect requires a closed file that has been opened since
    * planning.
    *
+   * @param session the requesting session, or null if its own leases must be recalled too
    * @param lease the session's lease, or 0 if it has none
    * @param deadline the latest time to propose the change; after it, the session may have received
    *     a different result
@@ -219,7 +220,7 @@ public final class MetadataRaftGroup {
       LeaderState leader,
       Timestamp time,
       Mutation.Builder mutation,
-      SessionId session,
+      @Nullable SessionId session,
       long lease,
       Deadline deadline) {
     return proposeAfterRecall(

@@ -17,6 +17,7 @@ import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.session.InodeLeaseTable.ChangeLeaseInfo;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -153,7 +154,7 @@ record MutationService(
               leadership,
               request.getTime(),
               mutation(leadership, plan),
-              session,
+              isInScope(plan) ? session : null,
               request.getLease(),
               deadline)
           .whenComplete(
@@ -161,6 +162,13 @@ record MutationService(
                   closeUnlessApplied(
                       leadership, created, changed == null ? null : changed.outcome()))
           .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()));
+    }
+
+    /** Whether the sender expects every change of the plan, and so needs no recall. */
+    private boolean isInScope(MutationPlan plan) {
+      return !request.hasScope()
+          || ChangedInodes.of(effects(plan)).stream()
+              .allMatch(inode -> request.getScope().getInodesList().contains(inode.value()));
     }
 
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {

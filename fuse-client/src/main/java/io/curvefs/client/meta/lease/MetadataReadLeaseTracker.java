@@ -7,11 +7,11 @@ import io.curvefs.id.SessionId;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.Queue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
@@ -39,7 +39,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   /**
    * A mutation without a response for this long may have been applied and seen by other mounts.
-   * Until the response arrives, all reads of that group bypass the cache.
+   * Until the response arrives, reads of the inodes in its scope bypass the cache.
    */
   static final Duration OVERDUE_AFTER = Duration.ofSeconds(1);
 
@@ -119,24 +119,30 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   private static final class InFlightMutations {
     /** In the order in which they were sent. */
-    @GuardedBy("this")
-    private final Set<PendingMutation> changes = new LinkedHashSet<>();
+    private final Queue<PendingMutation> changes = new ConcurrentLinkedQueue<>();
 
-    private volatile @Nullable PendingMutation oldest;
-
-    synchronized void add(PendingMutation change) {
+    void add(PendingMutation change) {
       changes.add(change);
-      oldest = changes.iterator().next();
     }
 
-    synchronized void remove(PendingMutation change) {
+    void remove(PendingMutation change) {
       changes.remove(change);
-      oldest = changes.isEmpty() ? null : changes.iterator().next();
     }
 
-    boolean isOverdue(long now) {
-      PendingMutation first = oldest;
-      return first != null && now - first.sentAt > OVERDUE_AFTER.toNanos();
+    /** Whether an overdue mutation may have changed the inode, or any inode if that is null. */
+    boolean isOverdue(@Nullable InodeId inode, long now) {
+      if (changes.isEmpty()) {
+        return false;
+      }
+      for (PendingMutation change : changes) {
+        if (now - change.sentAt <= OVERDUE_AFTER.toNanos()) {
+          return false;
+        }
+        if (inode == null || change.scope == null || change.scope.contains(inode)) {
+          return true;
+        }
+      }
+      return false;
     }
   }
 
@@ -148,8 +154,10 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     private final RaftGroupId group;
     private final LeaseStamp stamp;
     private final long sentAt = nanoTime.getAsLong();
+    private final @Nullable List<InodeId> scope;
 
-    private PendingMutation(RaftGroupId group, LeaseStamp stamp) {
+    private PendingMutation(RaftGroupId group, LeaseStamp stamp, @Nullable List<InodeId> scope) {
+      this.scope = scope;
       this.group = group;
       this.stamp = stamp;
     }
@@ -214,7 +222,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
     /** Whether the response is still valid for the inode. */
     public boolean isValidFor(InodeId inode) {
-      return isHeld(epochFor(inode));
+      return isHeld(epochFor(inode), inode, 0);
     }
 
     /**
@@ -222,7 +230,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
      * has changed.
      */
     public boolean isValidForEntries(InodeId directory) {
-      return isHeld(epochForEntries(directory));
+      return isHeld(epochForEntries(directory), directory, 0);
     }
   }
 
@@ -241,19 +249,17 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * Whether metadata that was cached with this epoch may be served now. An epoch is a small number
    * that stands for one lease until it is released or everything is invalidated; 0 is never held.
    * Read the epoch from the cache first: a lease that is valid now was also valid during that read.
+   *
+   * @param inode the leased inode, which for an entry is its directory; null if unknown
+   * @param nanos the time within which the lease must not expire
    */
-  public boolean isHeld(int epoch) {
-    return isHeld(epoch, 0);
-  }
-
-  /** Like {@link #isHeld(int)}, for a lease that must not expire within the given time. */
-  public boolean isHeld(int epoch, long nanos) {
+  public boolean isHeld(int epoch, @Nullable InodeId inode, long nanos) {
     Lease lease = epoch == 0 ? null : byEpoch.get(epoch);
     if (lease == null) {
       return false;
     }
     long now = nanoTime.getAsLong();
-    return lease.end - now > nanos && !lease.inFlight.isOverdue(now);
+    return lease.end - now > nanos && !lease.inFlight.isOverdue(inode, now);
   }
 
   /**
@@ -277,7 +283,16 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * mutations.
    */
   public PendingMutation beginMutation(RaftGroupId group) {
-    PendingMutation change = new PendingMutation(group, stamp(group));
+    return beginMutation(group, null);
+  }
+
+  /**
+   * Begins a mutation that changes only the given inodes without a recall.
+   *
+   * @param scope null for all inodes of the group
+   */
+  public PendingMutation beginMutation(RaftGroupId group, @Nullable List<InodeId> scope) {
+    PendingMutation change = new PendingMutation(group, stamp(group), scope);
     inFlightOf(group).add(change);
     return change;
   }
@@ -307,6 +322,15 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     stamp.inFlight.remove(change);
     return new LeaseStamp(
         stamp.inFlight, stamp.lease, stamp.epoch, stamp.invalidationSequence, number);
+  }
+
+  /** Invalidates all that a mutation may have changed, if its response does not say. */
+  public void invalidateScope(PendingMutation change) {
+    if (change.scope == null) {
+      invalidateAll();
+    } else {
+      change.scope.forEach(this::invalidate);
+    }
   }
 
   /** Invalidates all responses. */

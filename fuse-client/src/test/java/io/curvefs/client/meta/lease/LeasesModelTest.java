@@ -308,7 +308,8 @@ class LeasesModelTest {
     }
 
     void change(int number) {
-      whomItTakesForTheLeader().change(number, this, leases.beginMutation(GROUP));
+      List<InodeId> scope = changes % 2 == 0 ? List.of(inode(number)) : null;
+      whomItTakesForTheLeader().change(number, this, leases.beginMutation(GROUP, scope));
       if (random.nextInt(3) == 0) { // another mount does so as well
         after(random.nextInt(8), () -> whomItTakesForTheLeader().change(number, null, null));
       }
@@ -340,7 +341,7 @@ class LeasesModelTest {
                       return;
                     }
                     if (isLost) {
-                      leases.invalidateAll();
+                      leases.invalidateScope(asked);
                       leases.completeMutation(asked, List.of());
                     } else {
                       MetadataReadLeaseTracker.LeaseStamp known =
