@@ -1,6 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.table.RecordReader;
+import io.curvefs.client.meta.table.RecordWriter;
 import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
@@ -14,6 +15,9 @@ final class CachedDentry extends CachedValue {
 
   /** A version of the child at which it had this name; 0 if none is known. */
   long childVersion;
+
+  /** Without a child version: a version that the directory had before the lookup, or 0. */
+  long directoryVersion;
 
   boolean isLookedUp;
 
@@ -34,16 +38,18 @@ final class CachedDentry extends CachedValue {
     dentry.type = (int) (typeAndFlag >>> 1);
     dentry.isLookedUp = (typeAndFlag & 1) != 0;
     dentry.childVersion = in.unsigned();
+    dentry.directoryVersion = dentry.childVersion == 0 ? in.unsigned() : 0;
     return dentry;
   }
 
   byte[] encode(long recalls) {
-    return writeExpiry()
-        .unsigned(recalls)
-        .unsigned(child)
-        .unsigned(Integer.toUnsignedLong(type) << 1 | (isLookedUp ? 1 : 0))
-        .unsigned(childVersion)
-        .toBytes();
+    RecordWriter out =
+        writeExpiry()
+            .unsigned(recalls)
+            .unsigned(child)
+            .unsigned(Integer.toUnsignedLong(type) << 1 | (isLookedUp ? 1 : 0))
+            .unsigned(childVersion);
+    return (childVersion == 0 ? out.unsigned(directoryVersion) : out).toBytes();
   }
 
   @Nullable InodeId childId() {

@@ -8,6 +8,7 @@ import io.curvefs.client.meta.table.PackedMap;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -49,6 +50,14 @@ final class CachedDirectory {
   /** The number of recalls. An entry that was stored at a lower number is no longer leased. */
   private long recalls;
 
+  /** The epoch of the last leased entry or of the last revalidation; 0 after a recall. */
+  private int lastEpoch;
+
+  /** The directory's version at the last revalidation, and the epoch of that lease, or 0. */
+  private long revalidatedVersion;
+
+  private int revalidatedEpoch;
+
   /** The last name of the listed range. */
   private ByteString end = ByteString.EMPTY;
 
@@ -65,6 +74,9 @@ final class CachedDirectory {
 
     /** The directory's version in the first page. */
     long version;
+
+    /** If the directory has this version, the range is current. 0 if none is known. */
+    long exactVersion;
   }
 
   /** A request in flight. Its response must not overwrite what this mount has changed meanwhile. */
@@ -114,6 +126,10 @@ final class CachedDirectory {
       dentry.epoch = range.epoch;
       dentry.wasLeased = true;
       dentry.isRecalled = false;
+    } else if (dentry != null
+        && dentry.epoch != 0
+        && dentry.directoryVersion == revalidatedVersion) {
+      dentry.epoch = Math.max(dentry.epoch, revalidatedEpoch);
     }
     if (dentry != null) {
       dentry.leasedInode = id;
@@ -150,6 +166,12 @@ final class CachedDirectory {
       resetRange(); // it may have been listed after a later change by another mount
     }
     reads.forEach(read -> read.changed.add(name));
+    Inode parent = changed.reply().getParent();
+    boolean isOnlyChange =
+        changed.leasedEntries(id) != null
+            && parent.getId() == id.value()
+            && parent.getVersion() == range.exactVersion + 1;
+    range.exactVersion = isOnlyChange ? parent.getVersion() : 0;
     return put(name, dentry, changed.leasedEntries(id));
   }
 
@@ -168,6 +190,7 @@ final class CachedDirectory {
     value.wasLeased = leased != null;
     value.isRecalled = leased != null && leased.isInvalidated(id);
     value.epoch = leased == null ? 0 : leased.epochForEntries(id);
+    lastEpoch = value.epoch == 0 ? lastEpoch : value.epoch;
   }
 
   private long childOf(byte @Nullable [] record) {
@@ -191,6 +214,27 @@ final class CachedDirectory {
   void recall() {
     recalls++;
     range.recall();
+    lastEpoch = 0;
+    revalidatedEpoch = 0;
+  }
+
+  /** Whether entries were leased in an epoch before this one, and have not been recalled. */
+  boolean hasLostLease(int epoch) {
+    return CachedValue.isEarlier(lastEpoch, epoch) || CachedValue.isEarlier(range.epoch, epoch);
+  }
+
+  /** Puts the entries that were read at the directory's current version under a new lease. */
+  void revalidate(long version, MetadataReadLeaseTracker.LeaseStamp leased) {
+    int epoch = leased.epochForEntries(id);
+    if (epoch <= revalidatedEpoch) {
+      return;
+    }
+    revalidatedVersion = version;
+    revalidatedEpoch = epoch;
+    lastEpoch = epoch;
+    if (range.exactVersion == version && CachedValue.isEarlier(range.epoch, epoch)) {
+      range.epoch = epoch;
+    }
   }
 
   void evict(ByteString name) {
@@ -261,6 +305,7 @@ final class CachedDirectory {
     if (after.isEmpty()) {
       setLease(range, response.leased(id));
       range.version = page.getInodesCount() == 0 ? 0 : page.getInodes(0).getVersion();
+      range.exactVersion = read.changed.isEmpty() ? range.version : 0;
     }
     int count = page.getEntriesCount();
     end = count == 0 ? after : page.getEntries(count - 1).getName();

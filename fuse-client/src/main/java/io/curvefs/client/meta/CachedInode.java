@@ -165,6 +165,17 @@ final class CachedInode extends CachedValue {
     }
   }
 
+  boolean hasLostLease(int currentEpoch) {
+    return isEarlier(epoch, currentEpoch) || isEarlier(chunksEpoch, currentEpoch);
+  }
+
+  void revalidate(long currentVersion, int currentEpoch) {
+    if (version == currentVersion) {
+      epoch = isEarlier(epoch, currentEpoch) ? currentEpoch : epoch;
+      chunksEpoch = isEarlier(chunksEpoch, currentEpoch) ? currentEpoch : chunksEpoch;
+    }
+  }
+
   boolean hasChunks() {
     return chunks.length > 0;
   }

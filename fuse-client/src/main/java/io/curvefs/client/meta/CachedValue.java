@@ -55,6 +55,11 @@ abstract class CachedValue {
         .unsigned(epoch);
   }
 
+  /** Whether a stored epoch is that of an earlier lease than the current one of its group. */
+  static boolean isEarlier(int stored, int current) {
+    return stored != 0 && stored < current;
+  }
+
   /** Records that another mount is about to change the value. */
   final void recall() {
     isRecalled = wasLeased;

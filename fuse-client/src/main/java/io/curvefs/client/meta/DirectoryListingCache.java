@@ -15,6 +15,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,7 +41,7 @@ final class DirectoryListingCache {
   static final int PAGE_SIZE = 256;
 
   /** The heap that a directory takes without its entries. */
-  private static final int DIRECTORY_BYTES = 360;
+  private static final int DIRECTORY_BYTES = 384;
 
   /** The number of change counters, which directories share by hash. */
   private static final int STRIPES = 1024;
@@ -174,6 +175,9 @@ final class DirectoryListingCache {
     private final CachedDirectory.PendingRead read;
     private final ByteString after;
 
+    /** See {@link CachedDentry#directoryVersion}. */
+    long directoryVersion;
+
     private DirectoryRead(CachedDirectory known, ByteString after) {
       this.known = known;
       this.read = known.beginRead();
@@ -197,6 +201,7 @@ final class DirectoryListingCache {
         long childVersion,
         MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
       CachedDentry fetched = entry(dentry, childVersion, null);
+      fetched.directoryVersion = directoryVersion;
       synchronized (known) {
         return read.mayStore(name) ? known.putFetched(name, fetched, leased) : 0;
       }
@@ -401,6 +406,28 @@ final class DirectoryListingCache {
   /** Ends the lease on a directory's entries. */
   void recall(InodeId directory) {
     ifCached(directory, CachedDirectory::recall);
+  }
+
+  // ---- revalidation ----
+
+  /**
+   * Visits the selected directories that {@linkplain CachedDirectory#hasLostLease lost a lease}.
+   */
+  void forEachLostLease(Predicate<InodeId> isSelected, int epoch, Consumer<InodeId> visitor) {
+    for (CachedDirectory known : directories.values()) {
+      if (isSelected.test(known.id)) {
+        synchronized (known) {
+          if (known.hasLostLease(epoch)) {
+            visitor.accept(known.id);
+          }
+        }
+      }
+    }
+  }
+
+  /** See {@link CachedDirectory#revalidate}. */
+  void revalidate(InodeId directory, long version, MetadataReadLeaseTracker.LeaseStamp leased) {
+    ifCached(directory, known -> known.revalidate(version, leased));
   }
 
   // ---- eviction ----

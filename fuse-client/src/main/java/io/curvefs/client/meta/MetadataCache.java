@@ -9,6 +9,7 @@ import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import java.util.ArrayList;
@@ -192,6 +193,7 @@ public final class MetadataCache {
       long requestedAt) {
     InodeId parent = read.directory();
     ReadReply reply = response.reply();
+    read.directoryVersion = versionBefore(parent, requestSequence);
     if (!reply.hasDentry()) {
       int growth = read.put(name, null, 0, response.leased(parent));
       space.admit(growth, () -> directories.evict(parent, name));
@@ -280,7 +282,12 @@ public final class MetadataCache {
     if (inResponse != null && response.leased(child) != null) {
       return inResponse.version();
     }
-    CachedInode known = cached(child);
+    return versionBefore(child, requestSequence);
+  }
+
+  /** Returns a version that an inode had before a request was sent, or 0. */
+  private long versionBefore(InodeId inode, long requestSequence) {
+    CachedInode known = inodes.get(inode);
     return known != null && known.cachedSequence <= requestSequence ? known.version : 0;
   }
 
@@ -536,6 +543,45 @@ public final class MetadataCache {
   /** Makes the next open of a file send a request. */
   void invalidateChunks(InodeId file) {
     modify(file, CachedInode::clearChunks);
+  }
+
+  /**
+   * Drops cached chunks whose extents differ from fetched ones. Compaction keeps a file's version,
+   * so revalidation does not detect it.
+   */
+  void invalidateChunksIfReplaced(InodeId file, List<IndexedChunk> fetched) {
+    CachedInode known = inodes.get(file);
+    if (known == null || !known.hasChunks()) {
+      return;
+    }
+    for (IndexedChunk cached : known.chunks(chunksCodec).getChunksList()) {
+      for (IndexedChunk current : fetched) {
+        if (current.getIndex() == cached.getIndex()
+            && !current.getChunk().getExtentsList().equals(cached.getChunk().getExtentsList())) {
+          invalidateChunks(file);
+          return;
+        }
+      }
+    }
+  }
+
+  // ---- revalidation ----
+
+  /** Visits the inodes of a range that were leased before this epoch and have not been recalled. */
+  void forEachLostLease(long first, int epoch, Consumer<InodeId> visitor) {
+    inodes.scanRange(
+        first,
+        (inode, known) -> {
+          if (known.hasLostLease(epoch)) {
+            visitor.accept(inode);
+          }
+        });
+  }
+
+  /** Puts what is cached of an inode's current version under a new lease. */
+  void revalidate(InodeId inode, long version, MetadataReadLeaseTracker.LeaseStamp leased) {
+    modify(inode, known -> known.revalidate(version, leased.epochFor(inode)));
+    directories.revalidate(inode, version, leased);
   }
 
   // ---- invalidation ----

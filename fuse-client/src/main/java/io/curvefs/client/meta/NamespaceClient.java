@@ -40,6 +40,7 @@ public final class NamespaceClient {
   private final MetaOptions options;
   private final MutationSender changes;
   private final MetadataCache cache;
+  private final CacheRevalidator revalidator;
   private final DirectoryReader directories;
   private final DirectoryListingCache directoryNames;
   private final FileOpener files;
@@ -57,14 +58,20 @@ public final class NamespaceClient {
       Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
 
   public NamespaceClient(MetaClient meta, MetaOptions options) {
+    this(meta, options, new MetadataCache(options, meta.leases(), System::nanoTime));
+    meta.addLeaseListener(cache::endLease);
+  }
+
+  /** Uses a cache that the caller has registered as a lease listener. */
+  NamespaceClient(MetaClient meta, MetaOptions options, MetadataCache cache) {
     this.meta = meta;
     this.options = options;
     this.changes = meta.mutations();
-    this.cache = new MetadataCache(options, meta.leases(), System::nanoTime);
-    meta.addLeaseListener(cache::endLease);
+    this.cache = cache;
     this.directories =
         new DirectoryReader(
             meta.reads(), options, cache, inode -> removed.getIfPresent(inode) != null);
+    this.revalidator = new CacheRevalidator(meta, cache, options.leases());
     this.directoryNames = cache.directories();
     this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
     this.locks = new LockClient(meta, cache);
@@ -95,6 +102,7 @@ public final class NamespaceClient {
    *     exists
    */
   public InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
+    revalidator.beforeUse(parent);
     return directories.child(parent, name);
   }
 
@@ -150,6 +158,7 @@ public final class NamespaceClient {
    */
   public DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
       throws ErrorCodeException {
+    revalidator.beforeListing(directory, after);
     return directories.list(directory, after, MetadataReader.LIST_PAGE, listing);
   }
 
@@ -184,6 +193,7 @@ public final class NamespaceClient {
    */
   public PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
       throws ErrorCodeException {
+    revalidator.beforeListing(directory, after);
     return directories.listWithAttributes(directory, after);
   }
 
@@ -195,6 +205,7 @@ public final class NamespaceClient {
    * @throws ErrorCodeException ENOENT if the inode no longer exists
    */
   public Attributes attributes(InodeId inode) throws ErrorCodeException {
+    revalidator.beforeUse(inode);
     Attributes known = cache.attributes(inode);
     return known != null ? known : freshAttributes(inode);
   }
@@ -282,6 +293,7 @@ public final class NamespaceClient {
    * open_cache}. Otherwise sends a request.
    */
   public OpenedInode openCached(InodeId inode) throws ErrorCodeException {
+    revalidator.beforeUse(inode);
     return files.openCached(inode);
   }
 
@@ -300,6 +312,7 @@ public final class NamespaceClient {
     ReadResponse response = meta.reads().fetchChunks(inode, first, count);
     cache.put(
         Attributes.of(response.reply().getInodes(0)), response.leased(inode), requestSequence);
+    cache.invalidateChunksIfReplaced(inode, response.reply().getChunksList());
     return response.reply();
   }
 

@@ -91,6 +91,7 @@ public record RequestAuthorizer(
           LIST_XATTRS,
           GET_USAGE,
           GET_FILES,
+          GET_VERSIONS,
           GET_SPACE,
           CHECK_SPACE,
           LIST_TRASH,

@@ -42,6 +42,7 @@ public final class LeaderState {
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final InodeLeaseTable leases;
+  private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames = new KernelNameDeadlines(System::nanoTime);
 
   /** Inode changes of prepared transactions. */
@@ -97,6 +98,7 @@ public final class LeaderState {
             System::nanoTime,
             this::onUnresponsiveSession,
             recalls);
+    this.versions = new InodeVersionReader(rows, leases);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
       prepared(
@@ -129,6 +131,10 @@ public final class LeaderState {
 
   public InodeLeaseTable leases() {
     return leases;
+  }
+
+  public InodeVersionReader versions() {
+    return versions;
   }
 
   public KernelNameDeadlines kernelNames() {

@@ -96,6 +96,7 @@ record NamespaceReadService(
     return request.hasListDirectory()
         || request.hasGetInodes()
         || request.hasGetFiles()
+        || request.hasGetVersions()
         || request.hasGetContents()
         || request.hasListTrash()
         || request.hasGetQuotas()
@@ -108,6 +109,9 @@ record NamespaceReadService(
   private CompletableFuture<ReadReply> attempt(
       MetadataRaftGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
     try {
+      if (request.hasGetVersions()) {
+        return CompletableFuture.completedFuture(leadership.versions().read(request));
+      }
       long readTimestamp = leadership.leases().readTimestamp();
       ReadReply reply = read(group, request);
       return reply == null
@@ -210,7 +214,7 @@ record NamespaceReadService(
       }
       case GET_SHARED ->
           PagedRowScanner.of(group.rows(), fileSystem).shared(request.getGetShared());
-      case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
+      case OPEN, GET_VERSIONS, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
           throw new ErrorCodeException(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the read request");
     };
@@ -236,6 +240,7 @@ record NamespaceReadService(
       case LIST_XATTRS -> List.of(request.getListXattrs().getInode());
       case OPEN,
           GET_CONTENTS,
+          GET_VERSIONS,
           GET_USAGE,
           GET_LOCKS,
           GET_QUOTAS,

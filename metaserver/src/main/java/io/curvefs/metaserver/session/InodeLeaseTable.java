@@ -15,6 +15,7 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -250,6 +251,36 @@ public final class InodeLeaseTable {
       evictOldestRange();
     }
     return notLeased;
+  }
+
+  /** Whether rows of an inode's range that were read at this timestamp are certainly current. */
+  public synchronized boolean isRangeUnchanged(int fileSystem, InodeId inode, long readTimestamp) {
+    return changes.isRangeUnchanged(new FileKey(fileSystem, inode), readTimestamp);
+  }
+
+  /**
+   * Leases inodes of one range, with a single conflict check if the range is unchanged.
+   *
+   * @param first the number at which the range starts
+   * @return the inodes that were not leased
+   */
+  public List<InodeId> leaseRange(
+      long lease, long readTimestamp, int fileSystem, long first, BitSet offsets) {
+    if (offsets.isEmpty()) {
+      return List.of();
+    }
+    FileKey file = new FileKey(fileSystem, new InodeId(first + offsets.nextSetBit(0)));
+    synchronized (this) {
+      if (changes.isRangeUnchanged(file, readTimestamp)
+          && leaseSome(lease, readTimestamp, fileSystem, List.of(file.inode())).isEmpty()) {
+        int holder = Objects.requireNonNull(byLease.get(lease)).index;
+        InodeRangeLeaseHolders range = Objects.requireNonNull(ranges.get(RangeKey.of(file)));
+        offsets.stream().forEach(offset -> range.addLease(offset, holder));
+        return List.of();
+      }
+    }
+    List<InodeId> inodes = offsets.stream().mapToObj(at -> new InodeId(first + at)).toList();
+    return lease(lease, readTimestamp, fileSystem, inodes);
   }
 
   private synchronized List<InodeId> leaseSome(

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.session;
 
+import io.curvefs.id.InodeId;
+import io.curvefs.id.InodeRanges;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import java.time.Duration;
 import java.util.Arrays;
@@ -32,6 +34,11 @@ final class LeaseConflictTracker {
   /** The time at which the latest change by a different session ended. */
   private final long[] changedBefore = new long[CELLS];
 
+  /** Like {@link #changing} and {@link #changed}, for ranges of inodes. */
+  private final int[] rangeChanging = new int[CELLS];
+
+  private final long[] rangeChanged = new long[CELLS];
+
   /**
    * Creates an empty table.
    *
@@ -40,7 +47,27 @@ final class LeaseConflictTracker {
   LeaseConflictTracker(Duration cooldown, long now) {
     this.cooldownNanos = cooldown.toNanos();
     Arrays.fill(changed, now - cooldownNanos);
+    Arrays.fill(rangeChanged, now - cooldownNanos);
     Arrays.fill(changedBefore, now - cooldownNanos);
+  }
+
+  private static int rangeCell(FileKey file) {
+    return cell(
+        new FileKey(file.fileSystem(), new InodeId(file.inode().value() | (InodeRanges.SIZE - 1))));
+  }
+
+  /**
+   * Whether nobody is changing an inode of this one's range, or did so around or after the read.
+   */
+  boolean isRangeUnchanged(FileKey file, long readTimestamp) {
+    int cell = rangeCell(file);
+    return rangeChanging[cell] == 0 && readTimestamp - rangeChanged[cell] >= cooldownNanos;
+  }
+
+  private void endInRange(FileKey file, long now) {
+    int cell = rangeCell(file);
+    rangeChanging[cell]--;
+    rangeChanged[cell] = now;
   }
 
   private static int cell(FileKey file) {
@@ -56,15 +83,18 @@ final class LeaseConflictTracker {
     int cell = cell(file);
     changingBy[cell] = changing[cell] == 0 || changingBy[cell] == session ? session : SEVERAL;
     changing[cell]++;
+    rangeChanging[rangeCell(file)]++;
   }
 
   /** Records that all holders have acknowledged a recall. */
   void end(FileKey file) {
     changing[cell(file)]--;
+    rangeChanging[rangeCell(file)]--;
   }
 
   /** The inode has changed, and reads that start from now on may be leased. */
   void endWithoutPause(FileKey file, long now) {
+    endInRange(file, now);
     int cell = cell(file);
     long pauseStart = now - cooldownNanos;
     changing[cell]--;
@@ -74,6 +104,7 @@ final class LeaseConflictTracker {
 
   /** Records the end of a change, whether or not it was applied. */
   void end(FileKey file, int session, long now) {
+    endInRange(file, now);
     int cell = cell(file);
     changing[cell]--;
     if (changedBy[cell] != session || session == SEVERAL) {

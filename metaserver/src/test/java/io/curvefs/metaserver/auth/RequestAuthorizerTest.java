@@ -387,6 +387,7 @@ class RequestAuthorizerTest {
             "READ list_xattrs",
             "READ get_usage",
             "READ get_files",
+            "READ get_versions",
             "READ get_space",
             "READ check_space",
             "READ list_trash",

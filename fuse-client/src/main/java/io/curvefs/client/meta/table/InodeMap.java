@@ -2,7 +2,9 @@ package io.curvefs.client.meta.table;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.InodeRanges;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -73,6 +75,27 @@ public final class InodeMap<V> {
       value = stripe.get(key);
     }
     return value == null ? null : decoder.apply(value);
+  }
+
+  /**
+   * Visits the values of a range of inodes under a lock, so the visitor must not use any table.
+   *
+   * @param first a multiple of {@link InodeRanges#SIZE}
+   */
+  public void scanRange(long first, BiConsumer<InodeId, V> visitor) {
+    InodeId last = new InodeId(first + InodeRanges.SIZE - 1);
+    PackedMap stripe = stripeOf(last);
+    synchronized (stripe) {
+      stripe.scan(
+          Arrays.copyOf(key(last), Long.BYTES - 1),
+          (key, value) -> {
+            long inode = ByteBuffer.wrap(key).getLong();
+            if (inode <= last.value()) {
+              visitor.accept(new InodeId(inode), decoder.apply(value));
+            }
+            return inode < last.value();
+          });
+    }
   }
 
   /** Updates a value atomically. May evict others, so the caller must not hold a table's lock. */
