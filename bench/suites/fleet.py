@@ -17,7 +17,7 @@ from harness.fixture import Fixture
 from harness.host import BenchError, Host, install, require
 from harness.options import Parser, at_least
 
-SMOKE = "--hosts=3 --per-process=2 --modules=10 --samples=20 --log-seconds=2"
+SMOKE = "--tls --hosts=3 --per-process=2 --modules=10 --samples=20 --log-seconds=2"
 RANKS = 8
 PAGE_ENTRIES = 2048
 LIVENESS = "HEARTBEAT", "KEEP_OPEN", "polls"
@@ -35,11 +35,12 @@ def add_options(parser: Parser) -> None:
     parser.parts("import", "dataset", "mkdir", "log", "checkpoint", "lock", "shared-lock", "host-loss", "leader-loss")
     parser.add_argument("--hosts", type=sizes, default="100,1000", metavar="N,...", help="job sizes (%(default)s)")
     parser.count("--per-process", 1000, "hosts in one JVM")
-    parser.count("--active", None, "hosts of a JVM that work at once, except in races and logging (all)")
+    parser.count("--active", 50, "hosts of a JVM that work at once, except in races and logging")
+    parser.flag("--tls", "use HTTPS and authentication, which this suite omits to save CPU time")
     jit_help = "the highest compiler tier; on few cores, c2 takes more CPU time than it saves (%(default)s)"
     parser.add_argument("--jit", choices=["c1", "c2"], default="c1", help=jit_help)
-    parser.count("--modules", 20, "files of the environment")
-    parser.count("--samples", 500, "files of the dataset")
+    parser.count("--modules", 10, "files of the environment")
+    parser.count("--samples", 200, "files of the dataset")
     parser.count("--log-seconds", 8, "how long each rank writes a line a second")
 
 
@@ -108,7 +109,7 @@ class Job(System):
     def step(self, *words: object, together: bool = False, once: bool = False) -> None:
         drivers = self.drivers[:1] if once else self.drivers
         for driver in drivers:
-            driver.send(self.hosts if together else self.options.active or self.hosts, *words)
+            driver.send(self.hosts if together else self.options.active, *words)
         for driver in drivers:
             driver.wait()
 
@@ -210,6 +211,8 @@ class Job(System):
 
 
 def run(bench: Fixture) -> None:
+    if not bench.options.tls:
+        bench.options.http = bench.options.no_auth = True
     install("iproute2:ss")
     java = {build: build.java(bench.host, "fuse-client") for build in bench.builds}
     if bench.options.jit == "c1":
