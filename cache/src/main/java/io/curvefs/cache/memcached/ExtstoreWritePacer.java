@@ -3,7 +3,6 @@ package io.curvefs.cache.memcached;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
-import net.rubyeye.xmemcached.exception.MemcachedException;
 
 /**
  * Paces writes to an extstore server. memcached has no backpressure: when values arrive faster than
@@ -22,12 +21,6 @@ final class ExtstoreWritePacer {
   @FunctionalInterface
   interface Poll {
     MemcachedSlabUsage usage() throws IOException;
-  }
-
-  /** Queues a request without waiting for its response. */
-  @FunctionalInterface
-  interface Send {
-    void run() throws MemcachedException;
   }
 
   private final MemcachedServerCapacity capacity;
@@ -55,8 +48,8 @@ final class ExtstoreWritePacer {
    *
    * @param deadline in {@link System#nanoTime}
    */
-  synchronized void send(int itemBytes, long deadline, Send send)
-      throws IOException, InterruptedException, MemcachedException {
+  synchronized void send(int itemBytes, long deadline, Runnable send)
+      throws IOException, InterruptedException {
     if (credit < itemBytes || System.nanoTime() - creditedAt > CREDIT_NANOS) {
       long room = awaitRoom(itemBytes, deadline);
       credit = Math.min(CREDIT_BYTES_MAX, room / CREDIT_SHARE);

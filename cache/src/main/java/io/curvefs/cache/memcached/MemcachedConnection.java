@@ -1,43 +1,26 @@
 package io.curvefs.cache.memcached;
 
-import com.google.code.yanf4j.buffer.IoBuffer;
-import com.google.code.yanf4j.config.Configuration;
-import com.google.code.yanf4j.core.Session;
-import com.google.code.yanf4j.core.SocketOption;
-import com.google.code.yanf4j.core.impl.StandardSocketOption;
 import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
+import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
-import net.rubyeye.xmemcached.MemcachedClient;
-import net.rubyeye.xmemcached.MemcachedClientStateListener;
-import net.rubyeye.xmemcached.XMemcachedClient;
-import net.rubyeye.xmemcached.XMemcachedClientBuilder;
-import net.rubyeye.xmemcached.buffer.SimpleBufferAllocator;
 import net.rubyeye.xmemcached.command.Command;
 import net.rubyeye.xmemcached.command.CommandType;
-import net.rubyeye.xmemcached.command.TextCommandFactory;
-import net.rubyeye.xmemcached.exception.MemcachedException;
-import net.rubyeye.xmemcached.impl.ArrayMemcachedSessionLocator;
-import net.rubyeye.xmemcached.impl.IndexMemcachedSessionComparator;
-import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
-import net.rubyeye.xmemcached.networking.MemcachedSession;
-import net.rubyeye.xmemcached.transcoders.SerializingTranscoder;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -47,17 +30,14 @@ import org.jspecify.annotations.Nullable;
  * <p>All methods time out according to {@link MemcachedResponseTimeouts} and then throw {@link
  * MemcachedUnavailableException}.
  */
-final class MemcachedConnection extends XMemcachedClient {
-  private static final int SOCKET_BUFFER_BYTES = 1 << 20;
-  private static final int READ_BUFFER_BYTES = 256 << 10;
-
+final class MemcachedConnection implements AutoCloseable {
   /** Maximum number of requests sent before waiting for their responses. */
   private static final int BATCH_MAX = 512;
 
-  private static final String TOO_LARGE = "SERVER_ERROR object too large for cache";
-
   private final WeightedMemcachedAddress server;
   private final MemcachedOptions options;
+  private final @Nullable BusyServerCheck busyCheck;
+  private final List<SharedReactorSession> sessions = new CopyOnWriteArrayList<>();
   private volatile MemcachedResponseTimeouts timeouts;
 
   /** Null unless the server uses extstore. */
@@ -72,115 +52,77 @@ final class MemcachedConnection extends XMemcachedClient {
   private volatile boolean lost;
   private volatile boolean closedWhileIdle;
 
-  @SuppressWarnings("deprecation") // the constructor takes no other allocator
   private MemcachedConnection(
       WeightedMemcachedAddress server,
-      InetSocketAddress address,
       MemcachedOptions options,
-      Consumer<MemcachedConnection> onLost)
-      throws IOException {
-    super(
-        new ArrayMemcachedSessionLocator(),
-        new IndexMemcachedSessionComparator(),
-        new SimpleBufferAllocator(),
-        configuration(),
-        socketOptions(),
-        new TextCommandFactory(),
-        new SerializingTranscoder(),
-        Collections.singletonMap(address, null), // no standby
-        List.of(),
-        Map.of(),
-        options.connections(),
-        options.connectTimeout().toMillis(),
-        server.toString(),
-        false,
-        true);
+      MemcachedServerCapacity capacity,
+      @Nullable BusyServerCheck busyCheck) {
     this.server = server;
     this.options = options;
+    this.busyCheck = busyCheck;
     this.lastByte = System.nanoTime();
-    this.timeouts = options.timeoutsFor(MemcachedServerCapacity.NONE);
-    setEnableHealSession(false); // MemcachedNode handles reconnects
-    setEnableHeartBeat(false);
-    setOptimizeGet(false); // merging costs more than it saves with parts of this size
-    setOptimizeMergeBuffer(false);
-    addStateListener(
-        new DisconnectListener() {
-          @Override
-          public void onDisconnected(MemcachedClient client, InetSocketAddress from) {
-            closedWhileIdle = !lost && waiting.isEmpty();
-            failPendingRequests();
-            onLost.accept(MemcachedConnection.this);
-          }
-        });
-  }
-
-  /** Ignores all xmemcached events except disconnects. */
-  private interface DisconnectListener extends MemcachedClientStateListener {
-    @Override
-    default void onStarted(MemcachedClient client) {}
-
-    @Override
-    default void onShutDown(MemcachedClient client) {}
-
-    @Override
-    default void onConnected(MemcachedClient client, InetSocketAddress to) {}
-
-    @Override
-    default void onException(MemcachedClient client, Throwable thrown) {}
+    this.timeouts = options.timeoutsFor(capacity);
   }
 
   /**
    * Connects to a server.
    *
-   * @param onLost called, possibly at any time, when either side closes the connection
-   * @throws IOException if the connection times out
+   * @param capacity as last reported; determines the timeouts until {@link #configure}
+   * @param busyCheck suspends the idle timeout while the server is busy; null to always enforce it
+   * @param onLost called, possibly at any time, when the connection breaks; must not block
    */
   static MemcachedConnection open(
       WeightedMemcachedAddress server,
-      InetSocketAddress address,
+      MemcachedReactors reactors,
       MemcachedOptions options,
+      MemcachedServerCapacity capacity,
+      @Nullable BusyServerCheck busyCheck,
       Consumer<MemcachedConnection> onLost)
       throws IOException {
-    MemcachedConnection connection = new MemcachedConnection(server, address, options, onLost);
-    if (connection.getAvailableServers().isEmpty()) {
+    MemcachedConnection connection = new MemcachedConnection(server, options, capacity, busyCheck);
+    try {
+      InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
+      while (connection.sessions.size() < options.connections()) {
+        connection.sessions.add(
+            reactors.connect(
+                address, options.connectTimeout(), () -> connection.onSessionClosed(onLost)));
+      }
+      return connection;
+    } catch (IOException | RuntimeException e) {
       connection.close();
-      throw new MemcachedUnavailableException(server, "no connection");
+      if (Thread.currentThread().isInterrupted()) {
+        throw new InterruptedIOException(
+            "interrupted while connecting to memcached server " + server);
+      }
+      throw new MemcachedUnavailableException(server, e);
     }
-    // xmemcached reads into the heap, which costs the JDK another copy of every byte.
-    for (Session session : connection.connector.getSessionSet()) {
-      ((MemcachedTCPSession) session)
-          .setReadBuffer(IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
-    }
-    return connection;
   }
 
-  private static Configuration configuration() {
-    Configuration configuration = XMemcachedClientBuilder.getDefaultConfiguration();
-    configuration.setSessionReadBufferSize(READ_BUFFER_BYTES);
-    configuration.setSelectorPoolSize(1);
-    return configuration;
-  }
-
-  @SuppressWarnings("rawtypes") // required by xmemcached's API
-  private static Map<SocketOption, Object> socketOptions() {
-    Map<SocketOption, Object> options = new HashMap<>();
-    options.put(StandardSocketOption.TCP_NODELAY, true);
-    options.put(StandardSocketOption.SO_KEEPALIVE, true);
-    options.put(StandardSocketOption.SO_RCVBUF, SOCKET_BUFFER_BYTES);
-    options.put(StandardSocketOption.SO_SNDBUF, SOCKET_BUFFER_BYTES);
-    return options;
+  private void onSessionClosed(Consumer<MemcachedConnection> onLost) {
+    if (!lost) {
+      closedWhileIdle = waiting.isEmpty();
+      failPendingRequests();
+      onLost.accept(this);
+    }
   }
 
   /** Asks the server for its capacity, and adapts timeouts and the pacing of writes to it. */
   MemcachedServerCapacity configure() throws IOException {
     MemcachedServerCapacity capacity;
     try {
-      capacity = MemcachedServerCapacity.of(stats("stats"), stats("stats settings"));
+      Map<String, String> settings = stats("stats settings");
+      capacity = MemcachedServerCapacity.of(stats("stats"), settings);
+      String itemBytesMax = settings.get("item_size_max");
+      if (itemBytesMax != null && Long.parseLong(itemBytesMax) < MemcachedTier.ITEM_BYTES_MIN) {
+        throw new MemcachedUnavailableException(
+            server, "its item size limit is too small: start it with '-I 1m' or more");
+      }
     } catch (NumberFormatException e) {
       throw new MemcachedUnavailableException(server, e);
     }
     timeouts = options.timeoutsFor(capacity);
     pacer = capacity.hasSsd() ? new ExtstoreWritePacer(capacity, this::slabUsage) : null;
+    roundTrips.reset();
     return capacity;
   }
 
@@ -229,10 +171,10 @@ final class MemcachedConnection extends XMemcachedClient {
 
   /**
    * Stores and reads back a dummy part, because a server that responds quickly to small requests
-   * may still be slow for large values, or reject them.
+   * may still be slow for large values.
    *
    * @return latency of the read in nanoseconds
-   * @throws MemcachedUnavailableException if the server fails or parts exceed its item size limit
+   * @throws MemcachedUnavailableException if the server fails
    */
   long probeWithPart(UUID namespace) throws IOException {
     // the returned data is not verified
@@ -243,12 +185,8 @@ final class MemcachedConnection extends XMemcachedClient {
     CountDownLatch answered = new CountDownLatch(1);
     MemcachedLineReplyCommand set =
         MemcachedLineReplyCommand.set(format, id, 0, content, answered, this::onBytesReceived);
-    // Other errors are ignored: a full server with eviction disabled also rejects the part, but is
-    // still usable.
-    if (sendAndCollect(List.of(set), answered).contains(TOO_LARGE)) {
-      throw new MemcachedUnavailableException(
-          server, "its item size limit is too small: start it with '-I 1m' or more");
-    }
+    // A full server with eviction disabled rejects the part, but is still usable.
+    exchange(List.of(set), answered);
     MemcachedPartReceiver part = new MemcachedPartReceiver(format, id, 0, content);
     long sentAt = System.nanoTime();
     get(List.of(part));
@@ -317,8 +255,6 @@ final class MemcachedConnection extends XMemcachedClient {
       if (!lost) {
         await(answered);
       }
-    } catch (MemcachedException e) {
-      throw new MemcachedUnavailableException(server, e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new InterruptedIOException("interrupted while waiting for memcached server " + server);
@@ -336,8 +272,7 @@ final class MemcachedConnection extends XMemcachedClient {
     }
   }
 
-  private void send(List<? extends Command> commands)
-      throws IOException, InterruptedException, MemcachedException {
+  private void send(List<? extends Command> commands) throws IOException, InterruptedException {
     ExtstoreWritePacer paced = pacer;
     long deadline = System.nanoTime() + options.requestTimeout().toNanos();
     for (Command command : commands) {
@@ -349,19 +284,29 @@ final class MemcachedConnection extends XMemcachedClient {
     }
   }
 
-  private void await(CountDownLatch answered)
-      throws MemcachedUnavailableException, InterruptedException {
+  private void sendCommand(Command command) {
+    sessions.get(ThreadLocalRandom.current().nextInt(sessions.size())).send(command);
+  }
+
+  private void await(CountDownLatch answered) throws IOException, InterruptedException {
     long sentAt = System.nanoTime();
     long left = timeouts.nanosLeft(sentAt, lastByte, sentAt);
     while (!answered.await(left, TimeUnit.NANOSECONDS)) {
       left = timeouts.nanosLeft(sentAt, lastByte, System.nanoTime());
-      if (left <= 0) {
-        throw new MemcachedUnavailableException(server, "timed out");
+      if (left <= 0 && busyCheck != null) {
+        boolean busy = busyCheck.isBusy();
+        long now = System.nanoTime();
+        left = timeouts.nanosLeft(sentAt, busy ? now : lastByte, now);
+      }
+      if (left <= 0 && answered.getCount() > 0) {
+        throw new MemcachedUnavailableException(server, new SocketTimeoutException("timed out"));
       }
     }
   }
 
-  /** Returns the number of round trips; a pipelined batch counts as one. */
+  /**
+   * Returns the number of round trips since {@link #configure}; a pipelined batch counts as one.
+   */
   long roundTrips() {
     return roundTrips.sum();
   }
@@ -379,7 +324,7 @@ final class MemcachedConnection extends XMemcachedClient {
   }
 
   /** Immediately fails all requests that are waiting for a response. */
-  void failPendingRequests() {
+  private void failPendingRequests() {
     lost = true;
     for (CountDownLatch answered : waiting) {
       while (answered.getCount() > 0) {
@@ -401,16 +346,23 @@ final class MemcachedConnection extends XMemcachedClient {
     }
   }
 
-  /** Closes the connections and fails requests in flight. May take seconds if the server hangs. */
-  void close() {
-    for (Session session : connector.getSessionSet()) {
-      ((MemcachedSession) session).setAllowReconnect(false);
-      session.close();
-    }
+  /**
+   * Returns the bytes that the server has exchanged with all clients; 0 if it does not count them.
+   */
+  long traffic() throws IOException {
+    Map<String, String> stats = stats("stats");
     try {
-      shutdown();
-    } catch (IOException e) {
-      // Nothing is left to close.
+      return Long.parseLong(stats.getOrDefault("bytes_read", "0"))
+          + Long.parseLong(stats.getOrDefault("bytes_written", "0"));
+    } catch (NumberFormatException e) {
+      throw new MemcachedUnavailableException(server, e);
     }
+  }
+
+  /** Closes the connections and fails requests in flight. Never blocks. */
+  @Override
+  public void close() {
+    failPendingRequests();
+    sessions.forEach(SharedReactorSession::closeAsync);
   }
 }

@@ -17,17 +17,20 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This process's state for one memcached server: either <em>in service</em> with a connection, or
- * out of service and retried in the background. A single timeout takes it out of service, so that
- * later requests do not wait for it; so do persistently slow reads ({@link SlowMemcachedDetector}).
- * It returns to service only after a fast round trip of a test value, and is retried later if it
- * keeps failing ({@link ReconnectBackoff}). A connection that closes while idle is reopened, and
- * the server counts as failed only if that fails. Thread-safe.
+ * This process's state for one memcached server: either <em>in service</em>, with a connection that
+ * the first request opens, or out of service and retried in the background. Unless the server is
+ * {@linkplain BusyServerCheck busy}, a single timeout takes it out of service, so that later
+ * requests do not wait for it; so do persistently slow reads ({@link SlowMemcachedDetector}). It
+ * returns to service only after a fast round trip of a test value, and is retried later if it keeps
+ * failing ({@link ReconnectBackoff}). If a connection closes while idle, the server counts as
+ * failed only if it no longer responds. Thread-safe. Reactor threads take the monitor, so it is
+ * never held during I/O.
  */
 final class MemcachedNode {
   /** An operation on the connection of a server in service. */
@@ -62,7 +65,16 @@ final class MemcachedNode {
   /** Bytes in flight to the server, which share the connection with reads. */
   private final AtomicLong storeBytesInFlight = new AtomicLong();
 
-  /** Null while out of service. Written under the lock. */
+  private final MemcachedReactors reactors;
+  private final BusyServerCheck busyCheck;
+
+  /** Held by the request that opens the connection. */
+  private final ReentrantLock connecting = new ReentrantLock();
+
+  /** Written under the monitor. */
+  private volatile boolean inService;
+
+  /** Null while out of service, and until a request needs it. Written under the monitor. */
   private volatile @Nullable MemcachedConnection connection;
 
   /** As the server reported it when it was last connected to. */
@@ -88,21 +100,24 @@ final class MemcachedNode {
   /**
    * Creates a node that is not yet connected.
    *
-   * @param background executor that opens and closes connections
+   * @param background executor that probes the server
    */
   MemcachedNode(
       WeightedMemcachedAddress server,
       MemcachedOptions options,
+      MemcachedReactors reactors,
       ScheduledExecutorService background) {
     this.server = server;
     this.options = options;
     this.background = background;
+    this.reactors = reactors;
+    this.busyCheck = new BusyServerCheck(this::queryTraffic, options.idleTimeout());
     this.readBytes = new Semaphore(options.readBytesMax(), true);
     this.slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
     this.backoff = new ReconnectBackoff(options.retryAfter());
   }
 
-  /** Starts connecting. The future completes when the first attempt has succeeded or failed. */
+  /** Starts probing. The future completes when the first attempt has succeeded or failed. */
   synchronized CompletableFuture<@Nullable Void> start() {
     scheduleConnect(0);
     return firstAttempt;
@@ -118,7 +133,7 @@ final class MemcachedNode {
   }
 
   boolean isInService() {
-    return connection != null;
+    return inService;
   }
 
   /**
@@ -141,16 +156,13 @@ final class MemcachedNode {
    */
   <T> T withConnection(ConnectionOperation<T> work) throws IOException {
     MemcachedConnection current = connection;
-    if (current != null && current.closedWhileIdle()) {
-      current = reopen(current);
-    }
-    if (current == null) {
-      throw new MemcachedUnavailableException(server, "does not respond");
+    if (current == null || current.closedWhileIdle()) {
+      current = connectOnDemand();
     }
     try {
       return work.applyTo(current);
     } catch (MemcachedUnavailableException e) {
-      takeOutOfService(current, e);
+      onFailure(current, e);
       throw e;
     } catch (RuntimeException e) { // from xmemcached; the connection's state is unknown
       MemcachedUnavailableException lost = new MemcachedUnavailableException(server, e);
@@ -189,17 +201,17 @@ final class MemcachedNode {
   void get(List<MemcachedPartReceiver> parts) throws IOException {
     long inFlight =
         storeBytesInFlight.get() + options.readBytesMax() - readBytes.availablePermits();
-    long sentAt = System.nanoTime();
-    MemcachedConnection used =
-        withConnection(
-            connection -> {
-              connection.get(parts);
-              return connection;
-            });
-    boolean hit = parts.stream().anyMatch(MemcachedPartReceiver::isPresent);
-    if (slowServerDetector.recordResponse(sentAt, System.nanoTime(), inFlight, hit)) {
-      takeOutOfService(used, tooSlow());
-    }
+    withConnection(
+        used -> {
+          long sentAt = System.nanoTime();
+          used.get(parts);
+          boolean hit = parts.stream().anyMatch(MemcachedPartReceiver::isPresent);
+          if (slowServerDetector.recordResponse(sentAt, System.nanoTime(), inFlight, hit)
+              && !busyCheck.isBusy()) {
+            takeOutOfService(used, tooSlow());
+          }
+          return hit;
+        });
   }
 
   /**
@@ -222,15 +234,83 @@ final class MemcachedNode {
     }
   }
 
+  /** Returns the connection, and opens it if necessary. Concurrent callers wait for one attempt. */
+  private MemcachedConnection connectOnDemand() throws IOException {
+    try {
+      if (!connecting.tryLock(options.readWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
+        throw new MemcachedUnavailableException(server, "timed out");
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted while waiting for memcached server " + server);
+    }
+    try {
+      MemcachedConnection current = connection;
+      if (current != null && !current.closedWhileIdle()) {
+        return current;
+      }
+      disconnect(current);
+      requireInService();
+      try {
+        return openForRequests();
+      } catch (MemcachedUnavailableException e) {
+        onFailure(null, e);
+        throw e;
+      }
+    } finally {
+      connecting.unlock();
+    }
+  }
+
+  private MemcachedConnection openForRequests() throws IOException {
+    MemcachedConnection made =
+        MemcachedConnection.open(
+            server, reactors, options, capacity, busyCheck, this::connectionEnded);
+    try {
+      configure(made);
+      synchronized (this) {
+        requireInService();
+        connection = made;
+      }
+      return made;
+    } catch (Throwable e) {
+      made.close();
+      throw e;
+    }
+  }
+
+  private void requireInService() throws MemcachedUnavailableException {
+    if (!inService) {
+      throw new MemcachedUnavailableException(server, "does not respond");
+    }
+  }
+
+  /** A busy server stays in service, but loses the connection so that requests do not pile up. */
+  private void onFailure(@Nullable MemcachedConnection failed, MemcachedUnavailableException why)
+      throws IOException {
+    if (why.isTimeout() && busyCheck.isBusy()) {
+      disconnect(failed);
+    } else {
+      takeOutOfService(failed, why);
+    }
+  }
+
+  private synchronized void disconnect(@Nullable MemcachedConnection ended) {
+    if (ended != null && connection == ended) {
+      connection = null;
+      ended.close();
+    }
+  }
+
+  /** Ignores the failure if the connection, which may be none, has been replaced since. */
   private synchronized void takeOutOfService(
-      MemcachedConnection failed, MemcachedUnavailableException why) {
-    if (connection == failed) {
+      @Nullable MemcachedConnection failed, MemcachedUnavailableException why) {
+    if (inService && connection == failed) {
       lostAt = System.nanoTime();
       backoff.recordFailure(lostAt);
       stateChanges.incrementAndGet();
-      connection = null;
-      failed.failPendingRequests(); // fail the other waiting requests too
-      close(failed);
+      inService = false;
+      disconnect(failed);
       logFailureOnce(why);
       scheduleConnect();
     }
@@ -239,7 +319,7 @@ final class MemcachedNode {
   private void connectionEnded(MemcachedConnection ended) {
     if (ended.closedWhileIdle()) {
       try {
-        background.execute(() -> reopen(ended));
+        background.execute(() -> probeAfterIdleClose(ended));
       } catch (RejectedExecutionException e) {
         // the tier is closed
       }
@@ -248,20 +328,12 @@ final class MemcachedNode {
     }
   }
 
-  /**
-   * Replaces a connection that closed while idle; returns null if the server is out of service.
-   * Concurrent callers wait for the new connection.
-   */
-  private synchronized @Nullable MemcachedConnection reopen(MemcachedConnection ended) {
-    if (connection == ended) {
-      try {
-        connection = connectTo(probeAddress());
-        close(ended);
-      } catch (IOException | RuntimeException e) { // including those from xmemcached
-        takeOutOfService(ended, new MemcachedUnavailableException(server, e));
-      }
+  private void probeAfterIdleClose(MemcachedConnection ended) {
+    try {
+      probeVersion();
+    } catch (MemcachedUnavailableException e) {
+      takeOutOfService(ended, e);
     }
-    return connection;
   }
 
   @GuardedBy("this")
@@ -282,7 +354,8 @@ final class MemcachedNode {
 
   private void connect() {
     try {
-      connected(open());
+      probe();
+      enterService();
     } catch (IOException e) {
       connectFailed(e);
     } catch (Throwable e) {
@@ -293,18 +366,23 @@ final class MemcachedNode {
     }
   }
 
-  /** Opens a connection and verifies it with a round trip of a test value. */
-  private MemcachedConnection open() throws IOException {
-    InetSocketAddress address = probeAddress();
+  /** Checks that the server is usable; after a failure, with a round trip of a test value. */
+  private void probe() throws IOException {
+    probeVersion();
     backoff.recordRecovery(System.nanoTime());
-    return connectTo(address);
+    try (MemcachedConnection probe = openForProbe()) {
+      configure(probe);
+      if (everConnected
+          && !slowServerDetector.isQuick(
+              probe.probeWithPart(options.namespace()), MemcachedPartLayout.BYTES)) {
+        throw tooSlow();
+      }
+      busyCheck.reset(probe.traffic());
+    }
   }
 
-  /**
-   * Resolves the server's address and checks that it responds. Uses a separate socket, because a
-   * hung server still accepts connections and xmemcached would log every failed attempt.
-   */
-  private InetSocketAddress probeAddress() throws IOException {
+  /** Checks that the server's name resolves and that memcached responds there. */
+  private void probeVersion() throws MemcachedUnavailableException {
     InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
     if (address.isUnresolved()) {
       throw new MemcachedUnavailableException(server, "unknown host name");
@@ -320,38 +398,35 @@ final class MemcachedNode {
     } catch (IOException e) {
       throw new MemcachedUnavailableException(server, e);
     }
-    return address;
   }
 
-  private MemcachedConnection connectTo(InetSocketAddress address) throws IOException {
-    MemcachedConnection made =
-        MemcachedConnection.open(server, address, options, this::connectionEnded);
-    try {
-      capacity = made.configure();
-      slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
-      long nanos = made.probeWithPart(options.namespace());
-      if (everConnected && !slowServerDetector.isQuick(nanos, MemcachedPartLayout.BYTES)) {
-        throw tooSlow();
-      }
-      return made;
-    } catch (Throwable e) {
-      close(made);
-      throw e;
+  private long queryTraffic() throws IOException {
+    try (MemcachedConnection probe = openForProbe()) {
+      return probe.traffic();
     }
+  }
+
+  private MemcachedConnection openForProbe() throws IOException {
+    return MemcachedConnection.open(
+        server, reactors, options, MemcachedServerCapacity.NONE, null, lost -> {});
+  }
+
+  private void configure(MemcachedConnection made) throws IOException {
+    capacity = made.configure();
+    slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
   }
 
   private MemcachedUnavailableException tooSlow() {
     return new MemcachedUnavailableException(server, "responds too slowly");
   }
 
-  private synchronized void connected(MemcachedConnection made) {
+  private synchronized void enterService() {
     if (retired) {
-      close(made);
       return;
     }
     everConnected = true;
-    connection = made;
     stateChanges.incrementAndGet();
+    inService = true;
     if (failureLogged) {
       failureLogged = false;
       log.info("memcached server {} is back in service", server);
@@ -381,20 +456,8 @@ final class MemcachedNode {
     if (nextTry != null) {
       nextTry.cancel(false);
     }
-    MemcachedConnection current = connection;
-    connection = null;
-    if (current != null) {
-      current.failPendingRequests();
-      close(current);
-    }
-  }
-
-  private void close(MemcachedConnection unused) {
-    try {
-      background.execute(unused::close);
-    } catch (RejectedExecutionException e) { // the tier is closed
-      unused.close();
-    }
+    inService = false;
+    disconnect(connection);
   }
 
   /** Returns {@link MemcachedConnection#roundTrips} of the current connection. */

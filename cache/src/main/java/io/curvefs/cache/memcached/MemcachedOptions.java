@@ -9,7 +9,7 @@ import java.util.UUID;
  *
  * @param namespace the file system that the blocks belong to; several may share the servers
  * @param idleTimeout how long a server may send no data during a request before it is taken out of
- *     service
+ *     service, unless it is {@linkplain BusyServerCheck busy}
  * @param requestTimeout total timeout of a request, with the same consequence
  * @param connectTimeout connect timeout
  * @param retryAfter initial delay before a failed server is retried in the background

@@ -25,12 +25,13 @@ import org.jspecify.annotations.Nullable;
  * manage their connections.
  */
 final class MemcachedServerPool implements AutoCloseable {
-  private static final int THREADS = 4;
+  private static final int THREADS = Math.max(4, MemcachedReactors.THREADS);
   private static final long CLOSE_SECONDS_MAX = 5;
   private static final long AWAIT_MILLIS = 10;
 
   private final MemcachedOptions options;
   private final ScheduledThreadPoolExecutor background;
+  private final MemcachedReactors reactors = new MemcachedReactors();
   private volatile List<MemcachedNode> all = List.of();
   private volatile HashRing<MemcachedNode> ring = HashRing.of(all, MemcachedNode::weight);
 
@@ -79,7 +80,7 @@ final class MemcachedServerPool implements AutoCloseable {
     }
     for (WeightedMemcachedAddress server : servers) {
       if (!nodes.containsKey(server)) {
-        MemcachedNode node = new MemcachedNode(server, options, background);
+        MemcachedNode node = new MemcachedNode(server, options, reactors, background);
         nodes.put(server, node);
         started.add(node.start());
         started.add(CompletableFuture.runAsync(() -> locate(server, node), background));
@@ -173,6 +174,7 @@ final class MemcachedServerPool implements AutoCloseable {
       closed = true;
     }
     background.shutdown();
+    reactors.close();
     try {
       background.awaitTermination(CLOSE_SECONDS_MAX, TimeUnit.SECONDS);
     } catch (InterruptedException e) {

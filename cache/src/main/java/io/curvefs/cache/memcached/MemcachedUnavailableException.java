@@ -1,6 +1,7 @@
 package io.curvefs.cache.memcached;
 
 import java.io.IOException;
+import java.net.SocketTimeoutException;
 
 /**
  * Thrown when a server does not respond, or violates the memcached protocol. The message names the
@@ -15,6 +16,11 @@ final class MemcachedUnavailableException extends IOException {
 
   MemcachedUnavailableException(WeightedMemcachedAddress server, String why) {
     super("memcached server " + server + ": " + why);
+  }
+
+  /** Whether the server was late, as opposed to refusing or breaking the connection. */
+  boolean isTimeout() {
+    return getCause() instanceof SocketTimeoutException;
   }
 
   private static String describe(Throwable why) {

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 /** Parses response lines of memcached's text protocol. */
 final class ResponseLineParser {
   /** Longer lines are not valid responses, because a key has at most 250 bytes. */
-  private static final int BYTES_MAX = 1024;
+  static final int BYTES_MAX = 1024;
 
   private ResponseLineParser() {}
 

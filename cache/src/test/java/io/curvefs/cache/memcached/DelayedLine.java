@@ -6,8 +6,9 @@ import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /** A line to a server on which requests take their time, or values do not come, for tests. */
 final class DelayedLine implements AutoCloseable {
@@ -16,7 +17,7 @@ final class DelayedLine implements AutoCloseable {
 
   private final ServerSocket entrance;
   private final WeightedMemcachedAddress server;
-  private final AtomicInteger connections = new AtomicInteger();
+  private final List<Socket> clients = new CopyOnWriteArrayList<>();
   private volatile long delayMillis;
   private volatile boolean holdsValues;
 
@@ -42,7 +43,11 @@ final class DelayedLine implements AutoCloseable {
 
   /** Connections made so far. */
   int connections() {
-    return connections.get();
+    return clients.size();
+  }
+
+  int openConnections() {
+    return (int) clients.stream().filter(client -> !client.isClosed()).count();
   }
 
   private interface Work {
@@ -67,7 +72,7 @@ final class DelayedLine implements AutoCloseable {
   private void accept() throws IOException {
     while (true) {
       Socket client = entrance.accept();
-      connections.incrementAndGet();
+      clients.add(client);
       Socket onwards = new Socket(server.host(), server.port());
       run(() -> copy(client, onwards, true));
       run(() -> copy(onwards, client, false));

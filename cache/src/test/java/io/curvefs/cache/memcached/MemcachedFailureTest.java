@@ -12,6 +12,7 @@ import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,7 +22,6 @@ import java.util.UUID;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -37,6 +37,7 @@ class MemcachedFailureTest {
 
   private final UUID namespace = UUID.randomUUID();
   private final PagePool pool = new PagePool(64L << 20);
+  private final MemcachedReactors reactors = new MemcachedReactors();
   private final List<MemcachedProcess> servers = new ArrayList<>();
   private MemcachedTier tier = new MemcachedTier(TestOptions.patient(namespace), pool);
 
@@ -46,6 +47,7 @@ class MemcachedFailureTest {
       server.close();
     }
     tier.close();
+    reactors.close();
     assertThat(pool.inUse()).isZero();
   }
 
@@ -137,6 +139,7 @@ class MemcachedFailureTest {
   void a_server_that_was_restarted_while_nobody_asked_is_used_without_an_error()
       throws IOException {
     start(1);
+    store(block(0)); // opens the connection
     servers.get(0).kill();
     untilInService(0);
     servers.get(0).restart();
@@ -353,7 +356,8 @@ class MemcachedFailureTest {
     servers.add(MemcachedProcess.start());
     WeightedMemcachedAddress server = servers.get(0).server();
     ScheduledExecutorService background = Executors.newScheduledThreadPool(1);
-    MemcachedNode node = new MemcachedNode(server, TestOptions.patient(namespace), background);
+    MemcachedNode node =
+        new MemcachedNode(server, TestOptions.patient(namespace), reactors, background);
     try {
       node.start().get(60, TimeUnit.SECONDS);
       AtomicReference<MemcachedConnection> first = new AtomicReference<>();
@@ -382,23 +386,27 @@ class MemcachedFailureTest {
 
   @Test
   void a_server_is_tried_again_after_a_try_for_which_there_was_no_thread() throws Exception {
-    servers.add(MemcachedProcess.start("-I", "512k")); // so that each try leaves one to be closed
-    AtomicInteger closed = new AtomicInteger();
-    ScheduledExecutorService background =
-        new ScheduledThreadPoolExecutor(1) {
+    servers.add(MemcachedProcess.start());
+    AtomicInteger tries = new AtomicInteger();
+    ScheduledExecutorService background = Executors.newScheduledThreadPool(1);
+    MemcachedReactors failingOnce =
+        new MemcachedReactors() {
           @Override
-          public void execute(Runnable closing) {
-            if (closed.incrementAndGet() == 1) {
+          SharedReactorSession connect(
+              InetSocketAddress address, Duration timeout, Runnable onClosed) throws IOException {
+            if (tries.incrementAndGet() == 1) {
               throw new OutOfMemoryError("unable to create native thread");
             }
-            super.execute(closing);
+            return reactors.connect(address, timeout, onClosed);
           }
         };
     MemcachedNode node =
-        new MemcachedNode(servers.get(0).server(), TestOptions.patient(namespace), background);
+        new MemcachedNode(
+            servers.get(0).server(), TestOptions.patient(namespace), failingOnce, background);
     try {
       node.start().get(60, TimeUnit.SECONDS);
-      Threads.until(() -> closed.get() > 1);
+      Threads.until(node::isInService);
+      assertThat(tries).hasValue(2);
     } finally {
       node.retire();
       background.shutdown();
