@@ -1,8 +1,11 @@
 package io.curvefs.client.meta;
 
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
+import io.curvefs.client.meta.SharedPageRequests.FetchedPage;
 import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
@@ -29,6 +32,18 @@ final class DirectoryReader {
   /** How long a listing waits for attributes stored in another Raft group. */
   private static final Duration REMOTE_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(1);
 
+  private static final int NAMES_ONLY_DIRECTORIES_MAX = 256;
+
+  private final SharedPageRequests sharedPages = new SharedPageRequests();
+  private final Cache<InodeId, NamesOnlyPages> namesOnly =
+      Caffeine.newBuilder()
+          .maximumSize(NAMES_ONLY_DIRECTORIES_MAX)
+          .expireAfterAccess(Duration.ofMinutes(10))
+          .build();
+
+  /** Whether a listing serves no lookups unless it is leased. */
+  private final boolean namesNeedLeases;
+
   private final MetadataReader reads;
   private final MetadataCache cache;
   private final DirectoryListingCache names;
@@ -51,6 +66,7 @@ final class DirectoryReader {
       MetadataCache cache,
       Predicate<InodeId> isRemoved) {
     this.reads = reads;
+    this.namesNeedLeases = options.unleasedNameTimeout(false).isZero();
     this.cache = cache;
     this.hasLongTimeouts = options.hasLongTimeouts();
 
@@ -71,7 +87,9 @@ final class DirectoryReader {
       listFrom(parent, name, slow);
     }
     LookupResult known = cache.resolve(parent, name);
-    if (known == null && names.prefetchOnMiss(parent, this::prefetchPage)) {
+    if (known == null
+        && (refetchWithAttributes(parent, name)
+            || names.prefetchOnMiss(parent, this::prefetchPage))) {
       known = cache.resolve(parent, name);
     }
     if (known == null) {
@@ -130,7 +148,9 @@ final class DirectoryReader {
    */
   private void listFrom(InodeId parent, ByteString name, ListingState listing) {
     try {
-      list(parent, before(name), PREFETCH_ENTRIES, listing);
+      if (cache.page(parent, before(name)) == null) {
+        addToListing(fetchPage(parent, before(name), PREFETCH_ENTRIES, listing, false), listing);
+      }
     } catch (ErrorCodeException e) {
       // The individual lookup that follows reports the error.
     }
@@ -185,34 +205,88 @@ final class DirectoryReader {
       throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
-      ReadResponse answer = listed(directory, after, max);
+      ReadResponse answer = listed(directory, after, max, false);
       cache.putPage(read, answer, cache.newPrefetchListing(), true, requestSequence);
     }
   }
 
-  /**
-   * See {@link NamespaceClient#list}.
-   *
-   * @param max the maximum number of entries
-   */
-  DirectoryPage list(InodeId directory, ByteString after, int max, ListingState listing)
+  /** See {@link NamespaceClient#list}. */
+  DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
       throws ErrorCodeException {
     DirectoryPage known = cache.page(directory, after);
     if (known != null) {
       cache.touch(listing);
       return known;
     }
+    NamesOnlyPages earlier = namesOnly.getIfPresent(directory);
+    boolean optional = namesNeedLeases && (earlier == null || !earlier.needsAttributes());
+    FetchedPage fetched =
+        sharedPages.get(
+            directory,
+            after,
+            listing,
+            names.changeCount(directory),
+            () -> fetchPage(directory, after, MetadataReader.LIST_PAGE, listing, optional));
+    if (fetched.extendsRange()) {
+      // The cached listing becomes complete only if its pages are requested in order.
+      listing.sharesAfter = fetched.cachedAt();
+    }
+    addToListing(fetched, listing);
+    return fetched.page();
+  }
+
+  private void addToListing(FetchedPage fetched, ListingState listing) {
+    if (!fetched.remoteInodes().isEmpty()) {
+      listing.addMissing(fetched.remoteInodes());
+    }
+    cache.touch(listing);
+  }
+
+  /** Fetches a page, and caches its entries if they have attributes. */
+  private FetchedPage fetchPage(
+      InodeId directory,
+      ByteString after,
+      int max,
+      ListingState listing,
+      boolean attributesOptional)
+      throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
-      ReadResponse answer = listed(directory, after, max);
-      List<InodeId> elsewhere =
-          cache.putPage(
-              read, answer, listing, staysValid(answer.leased(directory)), requestSequence);
-      if (!elsewhere.isEmpty()) {
-        listing.addMissing(elsewhere);
+      ReadResponse answer = listed(directory, after, max, attributesOptional);
+      ReadReply reply = answer.reply();
+      if (reply.getNamesOnly() && reply.getEntriesCount() > 0) {
+        cache.putFetched(answer.fetched(reply.getInodes(0)), null, requestSequence);
+        ByteString last = reply.getEntries(reply.getEntriesCount() - 1).getName();
+        namesOnly.get(directory, id -> new NamesOnlyPages()).add(after, last);
+        return new FetchedPage(page(answer), List.of(), true, false, System.nanoTime());
       }
-      cache.touch(listing);
-      return page(answer);
+      boolean extendsRange = staysValid(answer.leased(directory));
+      List<InodeId> remote = cache.putPage(read, answer, listing, extendsRange, requestSequence);
+      return new FetchedPage(page(answer), remote, false, extendsRange, System.nanoTime());
+    }
+  }
+
+  /**
+   * Handles a lookup miss after a listing without attributes.
+   *
+   * @return whether the name may now be cached
+   */
+  private boolean refetchWithAttributes(InodeId parent, ByteString name) {
+    NamesOnlyPages pages = namesOnly.getIfPresent(parent);
+    ByteString after = pages == null ? null : pages.onMiss(name);
+    if (after == null) {
+      return false;
+    }
+    try {
+      ListingState listing = cache.newListing();
+      FetchedPage fetched = fetchPage(parent, after, MetadataReader.LIST_PAGE, listing, false);
+      addToListing(fetched, listing);
+      for (InodeId remote : fetched.remoteInodes()) {
+        fetchWithSiblings(remote, listing, REMOTE_ATTRIBUTES_TIMEOUT);
+      }
+      return true;
+    } catch (ErrorCodeException e) {
+      return false; // the individual lookup that follows reports the error
     }
   }
 
@@ -224,10 +298,11 @@ final class DirectoryReader {
    * Fetches a page. Returns an empty page if this mount removed the directory while a process still
    * uses it.
    */
-  private ReadResponse listed(InodeId directory, ByteString after, int max)
+  private ReadResponse listed(
+      InodeId directory, ByteString after, int max, boolean attributesOptional)
       throws ErrorCodeException {
     try {
-      ReadResponse answer = reads.list(directory, after, max);
+      ReadResponse answer = reads.list(directory, after, max, attributesOptional);
       if (answer.reply().getInodes(0).getNlink() > 0) {
         return answer;
       } // otherwise the directory is in the trash
@@ -250,7 +325,7 @@ final class DirectoryReader {
     if (page == null) {
       long requestSequence = cache.currentSequence();
       try (DirectoryRead read = names.beginPage(directory, after, true)) {
-        ReadResponse answer = reads.list(directory, after, MetadataReader.LIST_PAGE);
+        ReadResponse answer = reads.list(directory, after, MetadataReader.LIST_PAGE, false);
         cache.putPage(read, answer, null, true, requestSequence);
         page = page(answer);
       }

@@ -19,6 +19,9 @@ public final class ListingState {
   /** See {@link CacheExpiry#now}. */
   volatile long lastUse;
 
+  /** The listing may share the requests that are sent after this {@link System#nanoTime}. */
+  volatile long sharesAfter = System.nanoTime();
+
   /**
    * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
    * needed. Softly referenced, because they can also be fetched individually.
@@ -29,6 +32,11 @@ public final class ListingState {
   ListingState(int id, boolean allowsLateUse) {
     this.id = id;
     this.allowsLateUse = allowsLateUse;
+  }
+
+  /** Makes the following pages reflect every change that has been made so far. */
+  public void restart() {
+    sharesAfter = System.nanoTime();
   }
 
   /** Records the inodes whose attributes a page did not include. */

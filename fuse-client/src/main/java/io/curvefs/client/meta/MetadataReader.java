@@ -166,8 +166,10 @@ public final class MetadataReader {
    * Fetches a page of a listing.
    *
    * @param max the maximum number of entries, up to {@link #LIST_PAGE}
+   * @param attributesOptional whether names suffice if the directory is large and unleased
    */
-  ReadResponse list(InodeId directory, ByteString after, int max) throws ErrorCodeException {
+  ReadResponse list(InodeId directory, ByteString after, int max, boolean attributesOptional)
+      throws ErrorCodeException {
     return readLeased(
         directory,
         ReadRequest.newBuilder()
@@ -175,7 +177,8 @@ public final class MetadataReader {
                 ListDirectory.newBuilder()
                     .setInode(directory.value())
                     .setAfter(after)
-                    .setLimit(max)));
+                    .setLimit(max)
+                    .setAttributesOptional(attributesOptional)));
   }
 
   /**

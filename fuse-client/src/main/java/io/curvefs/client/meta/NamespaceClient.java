@@ -159,7 +159,7 @@ public final class NamespaceClient {
   public DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
       throws ErrorCodeException {
     revalidator.beforeListing(directory, after);
-    return directories.list(directory, after, MetadataReader.LIST_PAGE, listing);
+    return directories.list(directory, after, listing);
   }
 
   /**

@@ -53,9 +53,9 @@ final class DirectoryStream {
   private final DirectoryStreamRecords saved;
 
   /**
-   * The state when the first page was requested.
+   * When the first page arrived. A slow response must not count as an old one.
    *
-   * @param changes the directory's change counter at that time
+   * @param changes the directory's change counter before the request
    */
   private record FirstPageStamp(long nanos, long changes) {}
 
@@ -120,9 +120,9 @@ final class DirectoryStream {
    * @throws ErrorCodeException ESTALE if another mount has removed the directory
    */
   synchronized void begin() throws ErrorCodeException {
-    FirstPageStamp now = new FirstPageStamp(System.nanoTime(), namespace.changeCount(directory));
+    long changes = namespace.changeCount(directory);
     loadPageAt(0);
-    firstPage = now;
+    firstPage = new FirstPageStamp(System.nanoTime(), changes);
   }
 
   /**
@@ -142,6 +142,7 @@ final class DirectoryStream {
               && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
         visited.clear(); // rewinddir(3) must show new entries
+        listing.restart();
         saved.clear();
         current.clear();
         seekPages.clear();
@@ -229,6 +230,7 @@ final class DirectoryStream {
     ToIntFunction<ByteString> places = page.positions();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();
+    listing.restart();
     while (true) {
       DirectoryPage loaded = namespace.list(directory, after, listing);
       for (DirectoryEntry entry : loaded.entries()) {

@@ -9,7 +9,7 @@ import java.util.stream.IntStream;
 
 /** Many small requests of a test that are made together, since each of them mostly waits. */
 public final class Crowd {
-  private static final int THREADS = 32;
+  public static final int THREADS = 32;
 
   private Crowd() {}
 

@@ -56,6 +56,7 @@ import org.jspecify.annotations.Nullable;
  *     mostly blocked
  */
 record MutationService(
+    NameMutationQueue names,
     PartitionPlacement placement,
     SessionAdmission admission,
     TransactionDriver transactions,
@@ -74,7 +75,7 @@ record MutationService(
     if (request.getSlot() < 0 || request.getSlot() >= ReplyCache.PER_SESSION_MAX) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "no such slot: " + request.getSlot());
     }
-    return new InFlightMutation(group, request, deadline).attempt();
+    return new InFlightMutation(group, request, deadline).start();
   }
 
   /** One in-flight request. */
@@ -85,6 +86,9 @@ record MutationService(
     private final RequestId id;
     private final int fileSystem;
     private final SessionId session;
+
+    /** Completes when the next mutation of the same name may start. */
+    private final CompletableFuture<@Nullable Void> finished = new CompletableFuture<>();
 
     /** The volumes that a client requesting blocks can write to. */
     private final VolumeSet volumes;
@@ -113,6 +117,17 @@ record MutationService(
               .setSlot(request.getSlot())
               .setSequence(request.getSequence())
               .build();
+    }
+
+    CompletableFuture<MutateReply> start() {
+      CompletableFuture<?> earlier = names.enqueue(request, finished);
+      // A waiter continues on the timer, so that a long queue does not unwind recursively.
+      CompletableFuture<MutateReply> reply =
+          earlier.isDone()
+              ? earlier.thenCompose(done -> attempt())
+              : earlier.thenComposeAsync(done -> attempt(), timer);
+      reply.whenComplete((result, failure) -> finished.complete(null));
+      return reply;
     }
 
     CompletableFuture<MutateReply> attempt() {
@@ -311,6 +326,7 @@ record MutationService(
      */
     private CompletableFuture<MutateReply> reject(
         LeaderState leadership, ErrorCodeException refusal) {
+      finished.complete(null); // the losers of a race share read barriers
       return group
           .barrier(leadership)
           .thenCompose(

@@ -19,14 +19,12 @@ import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Dentry;
-import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.Open;
 import io.curvefs.proto.Partition;
@@ -50,6 +48,7 @@ import org.jspecify.annotations.Nullable;
  * @param readers the executor for large reads
  */
 record NamespaceReadService(
+    DirectoryPageReader pages,
     SessionAdmission admission,
     SpaceQueryService space,
     Executor readers,
@@ -113,7 +112,7 @@ record NamespaceReadService(
         return CompletableFuture.completedFuture(leadership.versions().read(request));
       }
       long readTimestamp = leadership.leases().readTimestamp();
-      ReadReply reply = read(group, request);
+      ReadReply reply = read(group, leadership, request);
       return reply == null
           ? retryLater(
               group, leadership, deadline, () -> attempt(group, leadership, request, deadline))
@@ -144,7 +143,8 @@ record NamespaceReadService(
    * Performs the read. Returns null if a transaction is about to change or create the requested
    * rows.
    */
-  private static @Nullable ReadReply read(MetadataRaftGroup group, ReadRequest request)
+  private @Nullable ReadReply read(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request)
       throws ErrorCodeException {
     int fileSystem = request.getTarget().getFileSystem();
     for (long inode : inodesOf(request)) {
@@ -170,7 +170,11 @@ record NamespaceReadService(
         }
         yield reply.build();
       }
-      case LIST_DIRECTORY -> list(namespace, request.getListDirectory());
+      case LIST_DIRECTORY ->
+          pages.read(
+              namespace,
+              request.getListDirectory(),
+              () -> ReadLeaseGranter.tryLeaseDirectory(leadership.leases(), request));
       case GET_CHUNKS -> chunks(namespace, request.getGetChunks());
       case GET_FILES -> files(namespace, request.getGetFiles());
       case GET_CONTENTS -> {
@@ -298,27 +302,6 @@ record NamespaceReadService(
       }
     }
     return reply.build();
-  }
-
-  private static ReadReply list(NamespaceRows namespace, ListDirectory list)
-      throws ErrorCodeException {
-    InodeId id = new InodeId(list.getInode());
-    Inode directory = namespace.inode(id);
-    if (directory == null) {
-      throw new ErrorCodeException(ErrorCode.ENOENT);
-    }
-    if (directory.getType() != FileType.DIRECTORY) {
-      throw new ErrorCodeException(ErrorCode.ENOTDIR);
-    }
-    int limit = Math.max(1, Math.min(ENTRIES_MAX, list.getLimit()));
-    List<DirectoryEntry> entries =
-        namespace.list(id, list.getAfter(), limit + 1, !list.getNamesOnly());
-    boolean isEnd = entries.size() <= limit;
-    return ReadReply.newBuilder()
-        .addInodes(directory)
-        .addAllEntries(isEnd ? entries : entries.subList(0, limit))
-        .setEnd(isEnd)
-        .build();
   }
 
   private static ReadReply chunks(NamespaceRows namespace, GetChunks get)

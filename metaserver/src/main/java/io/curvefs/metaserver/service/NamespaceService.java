@@ -43,10 +43,21 @@ public final class NamespaceService {
     SessionAdmission admission = new SessionAdmission(liveSessions);
     this.reads =
         new NamespaceReadService(
-            admission, new SpaceQueryService(readers, checkers), readers, timer);
+            new DirectoryPageReader(),
+            admission,
+            new SpaceQueryService(readers, checkers),
+            readers,
+            timer);
     this.mutations =
         new MutationService(
-            placement, admission, transactions, readers, transactionThreads, supply, timer);
+            new NameMutationQueue(),
+            placement,
+            admission,
+            transactions,
+            readers,
+            transactionThreads,
+            supply,
+            timer);
     this.openReports = new OpenFileReportService(placement, admission);
     this.lostReplies = new RequestOutcomeService(placement, liveSessions);
   }

@@ -56,6 +56,18 @@ final class ReadLeaseGranter {
     return leased.build();
   }
 
+  /**
+   * Returns whether a listing's directory is leased now. The response still needs {@link #lease}.
+   */
+  static boolean tryLeaseDirectory(InodeLeaseTable leases, ReadRequest request) {
+    List<InodeId> directory = List.of(new InodeId(request.getListDirectory().getInode()));
+    int fileSystem = request.getTarget().getFileSystem();
+    return request.getLease() != 0
+        && leases
+            .lease(request.getLease(), leases.readTimestamp(), fileSystem, directory)
+            .isEmpty();
+  }
+
   private static void classify(Inode inode, List<InodeId> leasable, List<InodeId> unlinked) {
     (inode.getNlink() > 0 ? leasable : unlinked).add(new InodeId(inode.getId()));
   }

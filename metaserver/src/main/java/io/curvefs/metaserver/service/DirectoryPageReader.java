@@ -1,0 +1,113 @@
+package io.curvefs.metaserver.service;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.ReadReply;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads the pages of listings, and caches large ones for the other hosts of a job. Thread-safe.
+ *
+ * <p>Invariant: a cached page is returned only if a scan would return the same. Names are valid
+ * while the directory's inode is unchanged, and attributes while the group's applied index is. Both
+ * are read before the scan, and are written atomically with the rows that they cover.
+ */
+final class DirectoryPageReader {
+  private static final int CACHED_ENTRIES_MIN = 256;
+  private static final long CACHE_BYTES_MAX = 16 << 20;
+
+  /** The heap that an entry takes beyond its encoded size. */
+  private static final int ENTRY_OVERHEAD_BYTES = 200;
+
+  private record PageKey(
+      int fileSystem, long directory, ByteString after, int limit, boolean withInodes) {}
+
+  /** The applied index is empty for a page without attributes. */
+  private record CachedPage(ReadReply reply, ByteString appliedIndex, long bytes) {}
+
+  /** In order of last use. */
+  @GuardedBy("this")
+  private final Map<PageKey, CachedPage> pages = new LinkedHashMap<>(16, 0.75f, true);
+
+  @GuardedBy("this")
+  private long cachedBytes;
+
+  /**
+   * Reads a page.
+   *
+   * @param tryLease leases the directory to the caller if possible, and returns whether it did
+   */
+  ReadReply read(NamespaceRows namespace, ListDirectory list, BooleanSupplier tryLease)
+      throws ErrorCodeException {
+    Inode directory = namespace.inode(new InodeId(list.getInode()));
+    if (directory == null) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    if (directory.getType() != FileType.DIRECTORY) {
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
+    }
+    int limit = Math.max(1, Math.min(NamespaceReadService.ENTRIES_MAX, list.getLimit()));
+    boolean namesOnly =
+        list.getNamesOnly()
+            || (list.getAttributesOptional()
+                && directory.getEntries() > limit
+                && !tryLease.getAsBoolean());
+    PageKey key =
+        new PageKey(namespace.fileSystem(), list.getInode(), list.getAfter(), limit, !namesOnly);
+    if (Math.min(limit, directory.getEntries()) < CACHED_ENTRIES_MIN) {
+      return scan(namespace, directory, key);
+    }
+    byte[] index = namesOnly ? null : namespace.view().get(RowKeys.appliedIndex());
+    ByteString appliedIndex = index == null ? ByteString.EMPTY : ByteString.copyFrom(index);
+    CachedPage cached = get(key);
+    if (cached != null
+        && cached.appliedIndex.equals(appliedIndex)
+        && cached.reply.getInodes(0).equals(directory)) {
+      return cached.reply;
+    }
+    ReadReply reply = scan(namespace, directory, key);
+    long overhead = (reply.getEntriesCount() + 1L) * ENTRY_OVERHEAD_BYTES + key.after.size();
+    put(key, new CachedPage(reply, appliedIndex, reply.getSerializedSize() + overhead));
+    return reply;
+  }
+
+  private static ReadReply scan(NamespaceRows namespace, Inode directory, PageKey key) {
+    List<DirectoryEntry> entries =
+        namespace.list(new InodeId(key.directory), key.after, key.limit + 1, key.withInodes);
+    boolean isEnd = entries.size() <= key.limit;
+    return ReadReply.newBuilder()
+        .addInodes(directory)
+        .addAllEntries(isEnd ? entries : entries.subList(0, key.limit))
+        .setEnd(isEnd)
+        .setNamesOnly(!key.withInodes)
+        .build();
+  }
+
+  private synchronized @Nullable CachedPage get(PageKey key) {
+    return pages.get(key);
+  }
+
+  private synchronized void put(PageKey key, CachedPage page) {
+    CachedPage replaced = pages.put(key, page);
+    cachedBytes += page.bytes - (replaced == null ? 0 : replaced.bytes);
+    Iterator<CachedPage> oldest = pages.values().iterator();
+    while (cachedBytes > CACHE_BYTES_MAX) {
+      cachedBytes -= oldest.next().bytes;
+      oldest.remove();
+    }
+  }
+}

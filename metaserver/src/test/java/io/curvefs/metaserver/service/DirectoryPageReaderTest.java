@@ -1,0 +1,75 @@
+package io.curvefs.metaserver.service;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.ReadReply;
+import java.nio.ByteBuffer;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class DirectoryPageReaderTest {
+  private final MemoryRows rows = new MemoryRows();
+  private final DirectoryPageReader reader = new DirectoryPageReader();
+
+  private void apply(int index, int directoryVersion) {
+    WriteSet changes = new WriteSet(rows);
+    changes.put(RowKeys.appliedIndex(), ByteBuffer.allocate(8).putLong(index).array());
+    changes.put(
+        RowKeys.inode(1, 1),
+        Inode.newBuilder()
+            .setType(FileType.DIRECTORY)
+            .setEntries(300)
+            .setVersion(directoryVersion));
+    for (int child = 2; child < 302; child++) {
+      changes.put(
+          RowKeys.dentry(1, 1, ByteString.copyFromUtf8("f" + child).toByteArray()),
+          Dentry.newBuilder().setChild(child));
+      changes.put(RowKeys.inode(1, child), Inode.newBuilder().setVersion(index));
+    }
+    rows.write(changes);
+  }
+
+  private ReadReply read(int limit, boolean optional, boolean leased) throws ErrorCodeException {
+    ListDirectory list =
+        ListDirectory.newBuilder()
+            .setInode(1)
+            .setLimit(limit)
+            .setAttributesOptional(optional)
+            .build();
+    return reader.read(new NamespaceRows(rows, 1), list, () -> leased);
+  }
+
+  @Test
+  void a_page_is_scanned_once_until_its_rows_may_have_changed() throws ErrorCodeException {
+    apply(1, 1);
+    ReadReply names = read(256, true, false);
+    ReadReply attributes = read(256, true, true);
+    assertThat(read(256, true, true)).isSameAs(attributes);
+    apply(2, 1);
+    assertThat(read(256, true, false)).isSameAs(names);
+    assertThat(read(256, true, true)).isNotEqualTo(attributes);
+    apply(3, 2);
+    assertThat(read(256, true, false)).isNotEqualTo(names);
+  }
+
+  @Test
+  void only_a_large_unleased_directory_omits_optional_attributes() throws ErrorCodeException {
+    apply(1, 1);
+    assertThat(read(256, true, false).getEntriesList())
+        .allMatch(entry -> entry.getInode().isEmpty());
+    for (ReadReply reply :
+        List.of(read(300, true, false), read(256, false, false), read(256, true, true))) {
+      assertThat(reply.getEntriesList()).noneMatch(entry -> entry.getInode().isEmpty());
+    }
+  }
+}
