@@ -6,19 +6,45 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /** Copies the visible extents of a chunk into one new slice, for compaction. Thread-safe. */
 public final class SliceCopier {
-  /**
-   * Number of recently read source objects to cache, because later extents of the chunk may need
-   * them again.
-   */
-  private static final int SOURCES_KEPT = 4;
+  /** Limits on the source objects that one copy fetches in parallel and holds in memory. */
+  private static final int BATCH_OBJECTS = 64;
+
+  private static final int BATCH_BYTES = 5 * ChunkLayout.BLOCK_BYTES;
+
+  /** Shared by all copies of the process. It has no threads while idle. */
+  private static final ExecutorService FETCHERS =
+      new ThreadPoolExecutor(
+          0,
+          2 * BATCH_OBJECTS,
+          10,
+          TimeUnit.SECONDS,
+          new SynchronousQueue<>(),
+          task -> {
+            Thread thread = new Thread(task, "slice-copy");
+            thread.setDaemon(true);
+            return thread;
+          },
+          new ThreadPoolExecutor.CallerRunsPolicy());
 
   private final ImportedRangeReader imported;
 
@@ -44,12 +70,22 @@ public final class SliceCopier {
   public static int memoryBytes(List<Extent> visible) {
     long[] objectBytes = {0};
     ReferencedObjectSet.of(visible).forEach((slice, block, length) -> objectBytes[0] += length);
-    return blockBytes(visible)
-        + (int) Math.min(objectBytes[0], (SOURCES_KEPT + 1L) * ChunkLayout.BLOCK_BYTES);
+    return blockBytes(visible) + (int) Math.min(objectBytes[0], BATCH_BYTES);
   }
 
   private static int blockBytes(List<Extent> visible) {
     return Math.min(ChunkLayout.BLOCK_BYTES, visible.stream().mapToInt(Extent::getLength).sum());
+  }
+
+  /** Objects that the caller has in memory. The defaults hold nothing. */
+  public interface ObjectCache {
+    /** Returns the whole object, which the copier does not modify, or null. */
+    default @Nullable ByteBuffer find(String key) {
+      return null;
+    }
+
+    /** Offers an object. The buffers are valid only during the call, and must not be modified. */
+    default void offer(String key, List<ByteBuffer> content) {}
   }
 
   /** Checked before each object is written; throws to abort the copy. */
@@ -93,10 +129,23 @@ public final class SliceCopier {
   public void write(
       ObjectStore store, String uuid, List<Extent> visible, SliceId slice, WriteGuard guard)
       throws IOException {
-    SourceObjectCache sources = new SourceObjectCache(store);
+    write(store, uuid, visible, slice, guard, new ObjectCache() {});
+  }
+
+  /** Writes the objects, offers them to the cache, and fetches only the sources that it lacks. */
+  public void write(
+      ObjectStore store,
+      String uuid,
+      List<Extent> visible,
+      SliceId slice,
+      WriteGuard guard,
+      ObjectCache cache)
+      throws IOException {
+    SourceReader sources = new SourceReader(store, uuid, cache);
     ByteBuffer block = ByteBuffer.allocate(blockBytes(visible));
     int index = 0;
-    for (Extent piece : visible) {
+    for (int i = 0; i < visible.size(); i++) {
+      Extent piece = visible.get(i);
       int done = 0;
       while (done < piece.getLength()) {
         int from = piece.getSliceOffset() + done;
@@ -109,59 +158,109 @@ public final class SliceCopier {
           int oldLength = ChunkLayout.blockLength(piece.getSliceLength(), oldIndex);
           int within = from - oldIndex * ChunkLayout.BLOCK_BYTES;
           count = Math.min(count, oldLength - within);
-          String key = ObjectKeys.block(uuid, piece.getSlice(), oldIndex, oldLength);
-          block.put(sources.read(key, oldLength).slice(within, count));
+          block.put(
+              sources.read(visible.subList(i, visible.size()), oldIndex).slice(within, count));
         }
         done += count;
         if (!block.hasRemaining()) {
           guard.require();
-          flush(block, store, uuid, slice, index++);
+          flush(block, store, uuid, slice, index++, cache);
         }
       }
     }
     if (block.position() > 0) {
       guard.require();
-      flush(block, store, uuid, slice, index);
+      flush(block, store, uuid, slice, index, cache);
     }
   }
 
   private static void flush(
-      ByteBuffer block, ObjectStore store, String uuid, SliceId slice, int index)
+      ByteBuffer block, ObjectStore store, String uuid, SliceId slice, int index, ObjectCache cache)
       throws IOException {
     block.flip();
-    store.putAndWait(
-        ObjectKeys.block(uuid, slice.value(), index, block.remaining()),
-        List.of(block.duplicate()));
+    String key = ObjectKeys.block(uuid, slice.value(), index, block.remaining());
+    store.putAndWait(key, List.of(block.duplicate()));
+    cache.offer(key, List.of(block));
     block.clear();
   }
 
   /**
-   * Reads and caches source objects. Each is read whole, even if little of it is visible, so that
-   * its checksum is verified and corrupt data is never rewritten with a valid checksum.
+   * Reads source objects in parallel batches. Each is read whole, even if little of it is visible,
+   * so that its checksum is verified and corrupt data is never rewritten with a valid checksum.
    */
-  private static final class SourceObjectCache {
+  private static final class SourceReader {
     private final ObjectStore store;
-    private final Map<String, ByteBuffer> last =
-        new LinkedHashMap<>(SOURCES_KEPT, 0.75f, true) {
-          @Override
-          protected boolean removeEldestEntry(Map.Entry<String, ByteBuffer> eldest) {
-            return size() > SOURCES_KEPT;
-          }
-        };
+    private final String uuid;
+    private final ObjectCache cache;
+    private final Map<Source, ByteBuffer> batch = new HashMap<>();
 
-    SourceObjectCache(ObjectStore store) {
+    private record Source(String key, int length) {}
+
+    SourceReader(ObjectStore store, String uuid, ObjectCache cache) {
       this.store = store;
+      this.uuid = uuid;
+      this.cache = cache;
     }
 
-    ByteBuffer read(String key, int length) throws IOException {
-      ByteBuffer known = last.get(key);
-      if (known != null) {
-        return known;
+    /** Returns a block of the first of the extents that remain to be copied. */
+    ByteBuffer read(List<Extent> remaining, int index) throws IOException {
+      Source source = source(remaining.get(0), index);
+      if (!batch.containsKey(source)) {
+        fetch(nextBatch(remaining, index));
       }
-      ByteBuffer whole = ByteBuffer.allocate(length);
-      store.get(key, length, 0, length, List.of(whole.duplicate()));
-      last.put(key, whole);
-      return whole;
+      return Objects.requireNonNull(batch.get(source));
+    }
+
+    private Source source(Extent piece, int index) {
+      int length = ChunkLayout.blockLength(piece.getSliceLength(), index);
+      return new Source(ObjectKeys.block(uuid, piece.getSlice(), index, length), length);
+    }
+
+    private Set<Source> nextBatch(List<Extent> remaining, int firstIndex) {
+      Set<Source> next = new LinkedHashSet<>();
+      int bytes = 0;
+      for (Extent piece : remaining) {
+        int first = next.isEmpty() ? firstIndex : piece.getSliceOffset() / ChunkLayout.BLOCK_BYTES;
+        int last = (piece.getSliceOffset() + piece.getLength() - 1) / ChunkLayout.BLOCK_BYTES;
+        for (int index = first; index <= last && !piece.hasImported(); index++) {
+          Source source = source(piece, index);
+          bytes += next.contains(source) ? 0 : source.length;
+          if (bytes > BATCH_BYTES || next.size() == BATCH_OBJECTS) {
+            return next;
+          }
+          next.add(source);
+        }
+      }
+      return next;
+    }
+
+    private void fetch(Set<Source> next) throws IOException {
+      batch.keySet().retainAll(next);
+      List<Callable<ByteBuffer>> gets = new ArrayList<>();
+      for (Source source : next) {
+        if (batch.computeIfAbsent(source, absent -> cache.find(absent.key)) == null) {
+          ByteBuffer whole = ByteBuffer.allocate(source.length);
+          batch.put(source, whole);
+          gets.add(
+              () -> {
+                store.get(source.key, source.length, 0, source.length, List.of(whole.duplicate()));
+                return whole;
+              });
+        }
+      }
+      try {
+        for (Future<ByteBuffer> get : FETCHERS.invokeAll(gets)) {
+          get.get();
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new InterruptedIOException("interrupted while reading the objects to compact");
+      } catch (ExecutionException e) {
+        if (e.getCause() instanceof IOException failure) {
+          throw failure;
+        }
+        throw new IllegalStateException("cannot read the objects to compact", e);
+      }
     }
   }
 }

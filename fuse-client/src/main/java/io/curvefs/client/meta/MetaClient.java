@@ -352,6 +352,12 @@ public final class MetaClient implements AutoCloseable {
     return sessions.current(Deadline.in(operationTimeout)).id;
   }
 
+  /** Returns the session for the slice ids of one cycle of the mount's slice counter. */
+  public SessionId sliceSession(long cycle) throws ErrorCodeException {
+    SessionId own = session();
+    return cycle == 0 ? own : sessions.sliceSession(cycle, Deadline.in(operationTimeout));
+  }
+
   /**
    * Sends a heartbeat now, to receive the coordinator's updates without waiting for the next one.
    */

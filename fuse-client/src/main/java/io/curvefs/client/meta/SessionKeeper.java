@@ -30,6 +30,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -94,6 +95,11 @@ final class SessionKeeper implements AutoCloseable {
 
   @GuardedBy("this")
   private boolean closed;
+
+  /** See {@link #sliceSession}. */
+  private final AtomicReference<@Nullable SliceSession> sliceSession = new AtomicReference<>();
+
+  private record SliceSession(long cycle, SessionId id) {}
 
   /** One registration with the coordinator, under which requests are sent. */
   final class ClientSession {
@@ -233,18 +239,56 @@ final class SessionKeeper implements AutoCloseable {
 
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = LeaseClock.nanos();
-    CoordinateReply reply =
-        callCoordinator(
-            CoordinateRequest.newBuilder()
-                .setOpenSession(
-                    OpenSessionRequest.newBuilder()
-                        .setFileSystem(fileSystem)
-                        .setUuid(routes.fileSystem().getUuid())
-                        .setSession(description)),
-            deadline);
+    CoordinateReply reply = openSession(deadline);
     saved.set(SESSION_ID, reply.getSession());
     return new ClientSession(
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+  }
+
+  private CoordinateReply openSession(Deadline deadline) throws ErrorCodeException {
+    return callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setOpenSession(
+                OpenSessionRequest.newBuilder()
+                    .setFileSystem(fileSystem)
+                    .setUuid(routes.fileSystem().getUuid())
+                    .setSession(description)),
+        deadline);
+  }
+
+  /**
+   * Returns an additional session that only provides slice ids, for one cycle of the slice counter.
+   * Replacing the mount's own session would release its locks and open files. The additional one is
+   * kept alive, because {@code curvefs gc} keeps the uncommitted objects of live sessions.
+   */
+  SessionId sliceSession(long cycle, Deadline deadline) throws ErrorCodeException {
+    while (true) {
+      SliceSession known = sliceSession.get();
+      if (known != null && known.cycle == cycle) {
+        return known.id;
+      }
+      SessionId id = new SessionId(openSession(deadline).getSession());
+      if (sliceSession.compareAndSet(known, new SliceSession(cycle, id))) {
+        log.info("session {} provides this mount's next slice ids", id);
+        return id;
+      }
+      closeSession(id);
+    }
+  }
+
+  private void renewSliceSession() {
+    SliceSession known = sliceSession.get();
+    if (known == null) {
+      return;
+    }
+    try {
+      sendHeartbeat(known.id, Deadline.in(HEARTBEAT_TIMEOUT));
+    } catch (ErrorCodeException e) {
+      log.warn("cannot renew session {}, which provides slice ids: {}", known.id, e.getMessage());
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+        sliceSession.compareAndSet(known, null);
+      }
+    }
   }
 
   private void begin(ClientSession session) {
@@ -366,6 +410,7 @@ final class SessionKeeper implements AutoCloseable {
         refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
       }
       onHeartbeat.accept(session);
+      renewSliceSession();
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
         markExpired(session.id);
@@ -390,7 +435,8 @@ final class SessionKeeper implements AutoCloseable {
                 HeartbeatRequest.newBuilder()
                     .setSession(id.value())
                     .setRoutingEpoch(routes.epoch())
-                    .setStagedBytes(stagedBytes.getAsLong())
+                    .setStagedBytes(
+                        id.value() == saved.get(SESSION_ID) ? stagedBytes.getAsLong() : 0)
                     .setWorker(
                         MountWorker.newBuilder()
                             .setHost(description.getHost())
@@ -434,14 +480,22 @@ final class SessionKeeper implements AutoCloseable {
     }
     thread.shutdownNow();
     if (session != null) {
-      try {
-        callCoordinator(
-            CoordinateRequest.newBuilder()
-                .setCloseSession(CloseSessionRequest.newBuilder().setSession(session.id.value())),
-            Deadline.in(Duration.ofSeconds(3)));
-      } catch (ErrorCodeException e) {
-        log.info("cannot close session {}; it will expire: {}", session.id, e.getMessage());
-      }
+      closeSession(session.id);
+    }
+    SliceSession additional = sliceSession.getAndSet(null);
+    if (additional != null) {
+      closeSession(additional.id);
+    }
+  }
+
+  private void closeSession(SessionId id) {
+    try {
+      callCoordinator(
+          CoordinateRequest.newBuilder()
+              .setCloseSession(CloseSessionRequest.newBuilder().setSession(id.value())),
+          Deadline.in(Duration.ofSeconds(3)));
+    } catch (ErrorCodeException e) {
+      log.info("cannot close session {}; it will expire: {}", id, e.getMessage());
     }
   }
 }

@@ -19,6 +19,7 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.ReserveSlice;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ExtentMergePlan;
 import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
@@ -43,12 +44,6 @@ import org.slf4j.LoggerFactory;
 final class ChunkCompactor {
   /** A chunk with fewer extents is not rewritten. */
   static final int EXTENTS_MIN = 32;
-
-  /**
-   * Maximum number of bytes copied per eliminated extent. Without this limit, random writes to a
-   * large file would cause all of it to be copied repeatedly.
-   */
-  static final int BYTES_PER_EXTENT = 128 << 10;
 
   private static final long NO_RESERVATION = 0;
 
@@ -80,7 +75,7 @@ final class ChunkCompactor {
     Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
     if (chunk.getExtentsCount() >= EXTENTS_MIN) {
       ExtentMergePlan plan = ExtentMergePlan.of(visible);
-      if (plan.copiedBytes() <= (long) chunk.getExtentsCount() * BYTES_PER_EXTENT
+      if (plan.isCheapFor(chunk.getExtentsCount())
           && 2 * (underlay.size() + plan.extentsAfter()) <= chunk.getExtentsCount()) {
         rewrite(work, plan);
         return;

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.gc;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.CompactionBacklog;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
@@ -172,11 +173,17 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private void maintainObjects(MetadataRaftGroup group, LeaderState leadership) {
     Map<Integer, FileSystem> known = fileSystems.get();
     long begun = nanoTime.getAsLong();
-    for (LeaderState.TouchedChunk chunk : leadership.takeTouched()) {
+    if (known.isEmpty()) {
+      return; // keeps the backlog until the coordinator has listed the file systems
+    }
+    CompactionBacklog backlog = leadership.compactions();
+    backlog.scan(group.rows(), ChunkCompactor.EXTENTS_MIN);
+    for (int left = backlog.size();
+        left > 0 && nanoTime.getAsLong() - begun <= COMPACTING_NANOS;
+        left--) {
+      LeaderState.TouchedChunk chunk = backlog.take();
       FileSystem fileSystem = known.get(chunk.fileSystem());
-      if (nanoTime.getAsLong() - begun > COMPACTING_NANOS) {
-        leadership.touch(chunk); // deferred so that other groups are served
-      } else if (fileSystem != null && !fileSystem.hasVolumeStorage()) {
+      if (fileSystem != null && !fileSystem.hasVolumeStorage()) {
         attempt(group, () -> compactor.compact(group, leadership, fileSystem, chunk));
       }
     }

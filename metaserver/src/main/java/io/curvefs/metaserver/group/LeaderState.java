@@ -17,8 +17,6 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.WallClock;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -33,7 +31,6 @@ import org.slf4j.LoggerFactory;
 public final class LeaderState {
   private static final Logger log = LoggerFactory.getLogger(LeaderState.class);
   private static final int SESSIONS_MAX = 1_000_000;
-  private static final int TOUCHED_MAX = 10_000;
   private static final int UNSETTLED_MAX = 100;
 
   private final RaftGroupId group;
@@ -52,8 +49,7 @@ public final class LeaderState {
   private final BlockDiscardDispatcher discards = new BlockDiscardDispatcher(System::nanoTime);
   private final AtomicLong transactionNumbers = new AtomicLong();
 
-  /** Recently written chunks that may have become worth compacting. */
-  private final Set<TouchedChunk> touched = ConcurrentHashMap.newKeySet();
+  private final CompactionBacklog compactions = new CompactionBacklog();
 
   /** A chunk of a file in one of the group's file systems. */
   public record TouchedChunk(int fileSystem, InodeId inode, int index) {}
@@ -198,20 +194,8 @@ public final class LeaderState {
     return discards;
   }
 
-  /** Records a chunk that has new extents. Ignores it if too many chunks are already recorded. */
-  public void touch(TouchedChunk chunk) {
-    if (touched.size() < TOUCHED_MAX) {
-      touched.add(chunk);
-    }
-  }
-
-  /** The chunks touched since the last call. */
-  public List<TouchedChunk> takeTouched() {
-    List<TouchedChunk> taken = new ArrayList<>(touched);
-    taken.forEach(touched::remove);
-    // a caller puts back what it cannot process, which must not always be the same chunks
-    Collections.shuffle(taken);
-    return taken;
+  public CompactionBacklog compactions() {
+    return compactions;
   }
 
   /**

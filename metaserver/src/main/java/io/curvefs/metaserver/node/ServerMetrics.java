@@ -158,6 +158,13 @@ public final class ServerMetrics implements AutoCloseable {
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
     gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
     gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
+    gauge(
+        "curvefs.group.compaction.backlog",
+        group.id(),
+        () -> {
+          LeaderState leadership = group.leadership();
+          return leadership == null ? 0 : leadership.compactions().size();
+        });
     space("total", group, HeldBlockGroupRow::usableBlocks);
     space("used", group, HeldBlockGroupRow::fileBlocks);
     space("reserved", group, HeldBlockGroupRow::sessionBlocks);

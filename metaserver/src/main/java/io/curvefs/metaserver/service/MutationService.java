@@ -393,9 +393,11 @@ record MutationService(
     private void touchIfCommitted(LeaderState leadership) {
       if (request.hasCommit()) {
         for (ChunkExtents chunk : request.getCommit().getChunksList()) {
-          leadership.touch(
-              new LeaderState.TouchedChunk(
-                  fileSystem, new InodeId(request.getCommit().getInode()), chunk.getIndex()));
+          leadership
+              .compactions()
+              .add(
+                  new LeaderState.TouchedChunk(
+                      fileSystem, new InodeId(request.getCommit().getInode()), chunk.getIndex()));
         }
       }
     }

@@ -93,6 +93,11 @@ public final class RowKeys {
     return key(CHUNK, fileSystem, inode, 4).putInt(index).array();
   }
 
+  /** Prefix of the chunks of all file systems. */
+  public static byte[] chunks() {
+    return new byte[] {CHUNK};
+  }
+
   /** Prefix of the chunks of a file system. */
   public static byte[] chunks(int fileSystem) {
     return table(CHUNK, fileSystem);

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
+import io.curvefs.metaserver.group.CompactionBacklog;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
@@ -92,7 +93,9 @@ class ChunkCompactorTest {
         @Override
         public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
             throws ObjectStoreException {
-          traffic += length;
+          synchronized (this) {
+            traffic += length;
+          }
           bucket.get(key, objectLength, offset, length, into);
         }
 
@@ -229,6 +232,28 @@ class ChunkCompactorTest {
     for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
       assertThat(bytes[i * LENGTH]).isEqualTo((byte) i);
     }
+  }
+
+  @Test
+  void a_fragmented_chunk_is_found_again_after_a_leader_change_or_an_overflow() throws Exception {
+    LeaderState.TouchedChunk fragmented =
+        new LeaderState.TouchedChunk(LocalGroup.FILE_SYSTEM, FILE, 0);
+    local.restart();
+    CompactionBacklog backlog = local.leadership().compactions();
+    backlog.scan(local.group().rows(), ChunkCompactor.EXTENTS_MIN);
+    assertThat(backlog.take()).isEqualTo(fragmented);
+    backlog.scan(local.group().rows(), ChunkCompactor.EXTENTS_MIN);
+    assertThat(backlog.size()).as("one scan per term").isZero();
+
+    for (int index = CompactionBacklog.CHUNKS_MAX; index >= 0; index--) {
+      backlog.add(new LeaderState.TouchedChunk(LocalGroup.FILE_SYSTEM, FILE, index));
+    }
+    assertThat(backlog.size()).isEqualTo(CompactionBacklog.CHUNKS_MAX);
+    while (backlog.size() > 0) {
+      assertThat(backlog.take()).isNotEqualTo(fragmented);
+    }
+    backlog.scan(local.group().rows(), ChunkCompactor.EXTENTS_MIN);
+    assertThat(backlog.take()).isEqualTo(fragmented);
   }
 
   /** Reads the file from its objects, each of which is a whole slice. */

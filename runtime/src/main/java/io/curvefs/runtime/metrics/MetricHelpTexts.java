@@ -112,6 +112,7 @@ final class MetricHelpTexts {
       curvefs.group.recall.timeouts Lease holders that did not acknowledge a recall in time.
       curvefs.group.garbage.rows Rows whose objects are to be deleted, up to 10,000; leader only.
       curvefs.group.orphans Unlinked files that may be open, up to 10,000; leader only.
+      curvefs.group.compaction.backlog Chunks that await the compactor, up to 10,000; leader only.
       curvefs.space.total.bytes Space on volumes that the group holds; leader only.
       curvefs.space.used.bytes Space on volumes used by files; leader only.
       curvefs.space.reserved.bytes Space on volumes that mounts have reserved; leader only.

@@ -62,6 +62,9 @@ public final class BlockUploader implements BlockSink {
   @Override
   public void enqueue(PendingBlock block) {
     synchronized (state) {
+      if (block.fileEnd == state.writtenEnd) {
+        store.tails().remember(store, block);
+      }
       state.pending.add(block);
       state.generation++;
     }
@@ -309,13 +312,15 @@ public final class BlockUploader implements BlockSink {
 
     Attributes after = null;
     ErrorCodeException refused = null;
+    List<Integer> toMerge = List.of();
     try {
       after = store.namespace().commit(commit, attributes);
+      toMerge = TailMerger.dueChunks(commit, after);
     } catch (ErrorCodeException e) {
       refused = e;
     } finally {
       synchronized (state) {
-        state.committing = false;
+        state.committing = !toMerge.isEmpty();
         if (after != null) {
           state.attributes.committed(attributes);
           chunks.committed(after, commit.getChunksList());
@@ -337,8 +342,27 @@ public final class BlockUploader implements BlockSink {
       policy.onCommitRejected(blocks, refused);
       return false;
     }
-    policy.onCommitted(blocks);
+    try {
+      mergeTail(toMerge);
+    } finally {
+      policy.onCommitted(blocks); // after the merge, so that a drain of the journal waits for it
+    }
     return true;
+  }
+
+  /** Merges chunks before the file's next commit may start, so that appends cannot outrun it. */
+  private void mergeTail(List<Integer> indexes) {
+    if (indexes.isEmpty()) {
+      return;
+    }
+    try {
+      indexes.forEach(index -> store.tails().merge(store, inode, chunks, index));
+    } finally {
+      synchronized (state) {
+        state.committing = false;
+        state.notifyAll();
+      }
+    }
   }
 
   /**

@@ -201,6 +201,10 @@ public final class FileExtentCache {
     listener.localWritesLost(inode);
   }
 
+  synchronized void invalidate(int index) {
+    cached.remove(index);
+  }
+
   /** Invalidates the cached extents, after an external change or a missing object. */
   public synchronized void invalidate() {
     cached.clear();

@@ -73,11 +73,12 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             objects,
             cache,
             buffer,
-            new SliceIdGenerator(namespace.meta()::session, clock.micros(), namespace.state()),
+            new SliceIdGenerator(namespace.meta()::sliceSession, clock.micros(), namespace.state()),
             namespace.meta().fileSystem().getUuid(),
             clock,
             background,
-            new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor));
+            new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
+            new TailMerger());
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);

@@ -36,6 +36,9 @@ final class ObjectFileReader {
    */
   private static final int ATTEMPTS = 4;
 
+  /** The number of small objects that one read fetches in parallel. */
+  private static final int PARALLEL_PIECES = 64;
+
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
 
   private final ObjectIoContext store;
@@ -173,7 +176,13 @@ final class ObjectFileReader {
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      for (Extent piece : VisibleExtents.of(extents(chunk)).extentsIn(from, to)) {
+      List<Extent> pieces = VisibleExtents.of(extents(chunk)).extentsIn(from, to);
+      int requested = 1; // this thread fetches the first piece
+      for (int i = 0; i < pieces.size(); i++) {
+        while (requested < Math.min(pieces.size(), i + PARALLEL_PIECES)) {
+          prefetchIfSmall(pieces.get(requested++));
+        }
+        Extent piece = pieces.get(i);
         zeros(dst, piece.getChunkOffset() - done);
         readPiece(read, at - from, piece, dst);
         done = piece.getChunkOffset() + piece.getLength();
@@ -181,6 +190,21 @@ final class ObjectFileReader {
       zeros(dst, to - done);
       at += to - from;
     }
+  }
+
+  /** Starts loading a piece's first block, if the read would load all of it anyway. */
+  private void prefetchIfSmall(Extent piece) {
+    SliceBlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
+    if (store.cache().modeFor(id, ReadPattern.RANDOM) != ReadMode.WHOLE
+        || store.cache().isInMemory(id)) {
+      return;
+    }
+    synchronized (state) {
+      if (state.pending.find(id) != null) {
+        return;
+      }
+    }
+    store.cache().prefetch(id);
   }
 
   /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */

@@ -26,7 +26,8 @@ public record ObjectIoContext(
     String fileSystemUuid,
     WallClock clock,
     Executor background,
-    WholeFileCacher wholeFiles) {
+    WholeFileCacher wholeFiles,
+    TailMerger tails) {
   public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }

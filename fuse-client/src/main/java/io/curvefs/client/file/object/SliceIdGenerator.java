@@ -3,7 +3,6 @@ package io.curvefs.client.file.object;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
@@ -13,7 +12,8 @@ import io.curvefs.id.SliceId;
  * counter continues across sessions, because a thread may still use the previous session. It starts
  * at the current time, because a session ID can be reused after a restore from a backup if some
  * metaservers run an older version, or if more than one session per second was created. A worker
- * continues the counter of its predecessor, whose session it resumes. Thread-safe.
+ * continues the counter of its predecessor, whose session it resumes. Each cycle through the
+ * counter's values uses other sessions, so no ID repeats. Thread-safe.
  */
 public final class SliceIdGenerator {
   /** The number of counter values; 0 is not used. */
@@ -29,7 +29,8 @@ public final class SliceIdGenerator {
 
   @FunctionalInterface
   interface SessionSupplier {
-    SessionId current() throws ErrorCodeException;
+    /** Returns a live session that is never returned for another cycle. */
+    SessionId of(long cycle) throws ErrorCodeException;
   }
 
   /**
@@ -46,17 +47,12 @@ public final class SliceIdGenerator {
 
   /** Returns the first of {@code count} consecutive IDs. */
   public SliceId next(int count) throws ErrorCodeException {
-    SessionId session = sessions.current();
     while (true) {
       long number = issue(count);
-      if (number + count > COUNT) {
-        throw new ErrorCodeException(
-            ErrorCode.EIO,
-            "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
-      }
       long value = (counter.get(FIRST) + number) % COUNT;
-      if (value + count <= COUNT) { // a range in which the counter wraps around is skipped
-        return SliceId.of(session, 1 + value);
+      // a range in which the counter wraps around or a cycle ends is skipped
+      if (value + count <= COUNT && number % COUNT + count <= COUNT) {
+        return SliceId.of(sessions.of(number / COUNT), 1 + value);
       }
     }
   }

@@ -15,7 +15,7 @@ class SliceIdGeneratorTest {
   private static final long MICROS = 1_790_000_000_000_000L;
 
   private static Set<SliceId> some(long first) throws ErrorCodeException {
-    SliceIdGenerator ids = new SliceIdGenerator(() -> SESSION, first, MountState.inMemory());
+    SliceIdGenerator ids = new SliceIdGenerator(cycle -> SESSION, first, MountState.inMemory());
     Set<SliceId> some = new HashSet<>();
     for (int i = 0; i < 1_000; i++) {
       assertThat(some.add(ids.next())).isTrue();
@@ -31,7 +31,7 @@ class SliceIdGeneratorTest {
   @Test
   void a_range_never_wraps_around_or_overlaps_the_next() throws ErrorCodeException {
     SliceIdGenerator ids =
-        new SliceIdGenerator(() -> SESSION, 0xFFFF_FFFFL - 15, MountState.inMemory());
+        new SliceIdGenerator(cycle -> SESSION, 0xFFFF_FFFFL - 15, MountState.inMemory());
     assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 0xFFFF_FFFFL - 14));
     assertThat(ids.next(10)).isEqualTo(SliceId.of(SESSION, 6));
     assertThat(ids.next()).isEqualTo(SliceId.of(SESSION, 16));
@@ -42,7 +42,7 @@ class SliceIdGeneratorTest {
     MountState state = MountState.inMemory();
     Set<SliceId> all = new HashSet<>();
     for (int worker = 0; worker < 3; worker++) {
-      SliceIdGenerator ids = new SliceIdGenerator(() -> SESSION, MICROS - worker, state);
+      SliceIdGenerator ids = new SliceIdGenerator(cycle -> SESSION, MICROS - worker, state);
       for (int i = 0; i < 100; i++) {
         assertThat(all.add(ids.next())).isTrue();
       }

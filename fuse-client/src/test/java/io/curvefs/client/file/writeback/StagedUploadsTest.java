@@ -9,6 +9,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.object.TailMerger;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
@@ -149,7 +150,16 @@ class StagedUploadsTest {
         new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20, Duration.ofSeconds(200));
     store =
         new ObjectIoContext(
-            null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
+            null,
+            objects,
+            null,
+            buffer,
+            null,
+            "uuid",
+            CLOCK,
+            background::add,
+            null,
+            new TailMerger());
     state = new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }

@@ -1,4 +1,4 @@
-package io.curvefs.metaserver.gc;
+package io.curvefs.slice;
 
 import io.curvefs.proto.Extent;
 import java.util.ArrayList;
@@ -12,13 +12,19 @@ import java.util.List;
  * @param copied the extents to merge, in the order of their offsets
  * @param extentsAfter the number of extents that remain, both kept and merged
  */
-record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extentsAfter) {
+public record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extentsAfter) {
+  /**
+   * Maximum number of bytes copied per eliminated extent. Without this limit, random writes to a
+   * large file would cause all of it to be copied repeatedly.
+   */
+  private static final int BYTES_PER_EXTENT = 128 << 10;
+
   /**
    * Plans the merge.
    *
    * @param visible ordered by offset, without overlap
    */
-  static ExtentMergePlan of(List<Extent> visible) {
+  public static ExtentMergePlan of(List<Extent> visible) {
     List<Extent> kept = new ArrayList<>();
     List<Extent> copied = new ArrayList<>();
     int merged = 0;
@@ -57,7 +63,8 @@ record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extentsAfter)
     return extent.getChunkOffset() + extent.getLength();
   }
 
-  long copiedBytes() {
-    return copied.stream().mapToLong(Extent::getLength).sum();
+  /** Whether the copy is small enough for a chunk that has this many extents. */
+  public boolean isCheapFor(int extents) {
+    return copied.stream().mapToLong(Extent::getLength).sum() <= (long) extents * BYTES_PER_EXTENT;
   }
 }
