@@ -2,10 +2,12 @@ package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.S3ClientProvider.EndpointClients;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -148,16 +150,19 @@ final class BatchDeleter {
   }
 
   /** Returns false if the store reports that the object was missing, which counts as deleted. */
-  private boolean tryOne(String key, Duration timeLeft) {
-    EndpointClients now = clients.current();
+  private boolean tryOne(String key, Duration timeLeft) throws IOException {
     try {
-      now.sdk()
-          .get()
-          .deleteObject(
-              r ->
-                  r.bucket(now.bucket())
-                      .key(key)
-                      .overrideConfiguration(o -> o.apiCallTimeout(timeLeft)));
+      clients
+          .current()
+          .objects()
+          .request(
+              "DELETE",
+              key,
+              "",
+              Map.of(),
+              List.of(),
+              timeLeft,
+              response -> response.readRemaining(1));
       return true;
     } catch (AwsServiceException e) {
       if (S3FailureClassifier.isMissingObject(e)) {

@@ -7,7 +7,7 @@ import software.amazon.awssdk.core.interceptor.ExecutionAttribute;
 import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
 import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
 
-/** Counts and times each request that the SDK sends. The SDK is used only for deletes. */
+/** Counts and times each request that the SDK sends. The SDK is used only for batch deletes. */
 final class DeleteMetricsInterceptor implements ExecutionInterceptor {
   /** The time at which the request was sent. */
   private static final ExecutionAttribute<Long> BEGUN = new ExecutionAttribute<>("curvefs.begun");

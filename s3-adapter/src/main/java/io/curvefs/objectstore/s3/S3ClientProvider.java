@@ -25,7 +25,7 @@ final class S3ClientProvider {
   /**
    * The clients for one location.
    *
-   * @param sdk used for deletes
+   * @param sdk used for batch deletes
    */
   record EndpointClients(
       S3Location location,
