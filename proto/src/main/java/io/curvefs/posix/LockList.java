@@ -1,6 +1,7 @@
 package io.curvefs.posix;
 
 import io.curvefs.proto.FileLock;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -13,11 +14,19 @@ public final class LockList {
   /** The last byte of a lock that extends to the end of the file, however the file grows. */
   public static final long END = Long.MAX_VALUE;
 
+  /** How long a leader holds the request of a waiter before it asks for a new one. */
+  public static final Duration WAIT_RENEWAL_PERIOD = Duration.ofMinutes(1);
+
   private LockList() {}
 
   /** Returns a conflicting lock of another owner, or null if there is none. */
   public static @Nullable FileLock conflict(List<FileLock> held, FileLock wanted) {
-    return held.stream().filter(other -> conflictsWith(other, wanted)).findFirst().orElse(null);
+    for (FileLock other : held) {
+      if (conflictsWith(other, wanted)) {
+        return other;
+      }
+    }
+    return null;
   }
 
   public static boolean conflictsWith(FileLock other, FileLock wanted) {

@@ -4,11 +4,15 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileLock;
+import io.curvefs.proto.GetLocks;
+import io.curvefs.proto.LockTurn;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetLock;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Acquires and releases the file locks that the metaservers manage for all mounts. Thread-safe. */
@@ -38,6 +42,12 @@ public final class LockClient {
    * @throws ErrorCodeException EAGAIN if another owner holds a conflicting lock
    */
   public FirstLockResult first(InodeId file, FileLock lock) throws ErrorCodeException {
+    return first(file, lock, LockContention.IMMEDIATE);
+  }
+
+  /** Like {@link #first(InodeId, FileLock)}, with a choice of what happens under contention. */
+  public FirstLockResult first(InodeId file, FileLock lock, LockContention contention)
+      throws ErrorCodeException {
     RaftGroupId group = meta.groupOf(file);
     meta.use(group);
     Deadline deadline = changes.deadline();
@@ -46,7 +56,8 @@ public final class LockClient {
             deadline,
             session -> {
               try {
-                MutateReply reply = changes.mutate(group, session, request(file, lock), deadline);
+                MutateReply reply =
+                    changes.mutate(group, session, request(file, lock, contention), deadline);
                 return new FirstLockResult(
                     new HeldFileLocks(meta.state(), file, session.id),
                     attributes(file, reply),
@@ -71,8 +82,31 @@ public final class LockClient {
    *     is lost
    */
   public @Nullable Attributes set(HeldFileLocks claim, FileLock lock) throws ErrorCodeException {
+    return set(claim, lock, LockContention.IMMEDIATE);
+  }
+
+  /** Like {@link #set(HeldFileLocks, FileLock)}, with a choice of what happens under contention. */
+  public @Nullable Attributes set(HeldFileLocks claim, FileLock lock, LockContention contention)
+      throws ErrorCodeException {
     InodeId file = claim.file();
-    return attributes(file, changes.changeLocks(claim, request(file, lock)).reply());
+    return attributes(file, changes.changeLocks(claim, request(file, lock, contention)).reply());
+  }
+
+  /**
+   * A place in the leader's queue for a lock.
+   *
+   * @param cancel gives up the place, without blocking
+   */
+  public record QueuedLock(CompletableFuture<LockTurn> turn, Runnable cancel) {}
+
+  /** Queues for a lock. This acquires nothing: the caller requests the lock in its turn. */
+  public QueuedLock queue(InodeId file, FileLock lock) throws ErrorCodeException {
+    RaftGroupId group = meta.groupOf(file);
+    int session = meta.session().value();
+    GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value()).setWanted(lock);
+    return new QueuedLock(
+        meta.reads().queueForLock(group, get, session).thenApply(ReadReply::getLockTurn),
+        () -> meta.reads().queueForLock(group, get.clone().setCancel(true), session));
   }
 
   /** Whether the locks of a claim are still held; waits while the session's lease is in doubt. */
@@ -98,8 +132,10 @@ public final class LockClient {
     return meta.inheritedLocks().take();
   }
 
-  private static MutateRequest.Builder request(InodeId file, FileLock lock) {
-    return MutateRequest.newBuilder()
+  private static MutateRequest.Builder request(
+      InodeId file, FileLock lock, LockContention contention) {
+    return contention
+        .newRequest()
         .setSetLock(SetLock.newBuilder().setInode(file.value()).setLock(lock));
   }
 

@@ -41,6 +41,7 @@ final class MetaRequestMetrics {
 
   /** Operation labels for messages that have no kind field. */
   enum OperationLabel {
+    WAIT_LOCK,
     KEEP_OPEN
   }
 }

@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.GetChunks;
@@ -235,6 +236,17 @@ public final class MetadataReader {
       }
     }
     return found;
+  }
+
+  /** Joins or leaves the queue for a lock. The leader holds the request while the mount waits. */
+  CompletableFuture<ReadReply> queueForLock(RaftGroupId group, GetLocks.Builder get, int session) {
+    ReadRequest request =
+        ReadRequest.newBuilder().setTarget(routes.target(group, session)).setGetLocks(get).build();
+    Duration attempt = LockList.WAIT_RENEWAL_PERIOD.plusSeconds(10);
+    Deadline deadline = Deadline.in(attempt.multipliedBy(3));
+    return requests.send(
+        MetaRequestMetrics.OperationLabel.WAIT_LOCK,
+        () -> leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline, attempt));
   }
 
   List<FileLock> locksOf(InodeId file) throws ErrorCodeException {

@@ -1,5 +1,6 @@
 package io.curvefs.client.meta;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -7,10 +8,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
 /** Waits for RPC responses. No timeout is needed here because each request has its own deadline. */
-final class RpcFutures {
+public final class RpcFutures {
   private RpcFutures() {}
 
-  static <T> T await(CompletableFuture<T> answer) throws ErrorCodeException {
+  @CanIgnoreReturnValue
+  public static <T> T await(CompletableFuture<T> answer) throws ErrorCodeException {
     try {
       return answer.get();
     } catch (ExecutionException e) {

@@ -4,14 +4,17 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.LockContention;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
+import io.curvefs.runtime.rpc.Deadline;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -41,10 +44,10 @@ public final class FileLocks implements AutoCloseable {
   private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
   /**
-   * The pauses before retrying a flock(2) lock held on another host. Applications usually release
-   * such a lock by closing the file, which takes effect with the same delay.
+   * How long the leader waits before it denies a flock(2) lock held on another host. Applications
+   * usually release such a lock by closing the file, which takes effect with the same delay.
    */
-  private static final List<Integer> REMOTE_RETRY_MILLIS = List.of(10, 40);
+  private static final Duration REMOTE_RELEASE_GRACE = Duration.ofMillis(50);
 
   private static final int INVALIDATION_THREADS = 4;
 
@@ -149,23 +152,11 @@ public final class FileLocks implements AutoCloseable {
     for (int poll = 0; poll < RELEASE_POLLS && !localConflicts(inode, change).isEmpty(); poll++) {
       LockSupport.parkNanos(POLL_NANOS);
     }
-    grant(waiter, setWithRetries(inode, handle, change));
-  }
-
-  private @Nullable Attributes setWithRetries(InodeId inode, long handle, FileLock change)
-      throws IOException {
-    for (int retries = 0; ; retries++) {
-      try {
-        return with(inode, file -> file.set(handle, change));
-      } catch (ErrorCodeException e) {
-        boolean isElsewhere =
-            e.errorCode() == ErrorCode.EAGAIN && localConflicts(inode, change).isEmpty();
-        if (!isElsewhere || !change.getFlock() || retries == REMOTE_RETRY_MILLIS.size()) {
-          throw e;
-        }
-        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(REMOTE_RETRY_MILLIS.get(retries)));
-      }
-    }
+    LockContention contention =
+        change.getFlock()
+            ? new LockContention(false, Deadline.in(REMOTE_RELEASE_GRACE))
+            : LockContention.IMMEDIATE;
+    grant(waiter, with(inode, file -> file.set(handle, change, contention)));
   }
 
   /**
@@ -196,7 +187,11 @@ public final class FileLocks implements AutoCloseable {
     if (!localConflicts(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
       throw new ErrorCodeException(ErrorCode.EAGAIN);
     }
-    return with(inode, file -> file.set(handle, change));
+    return with(inode, file -> file.set(handle, change, LockContention.YIELDING));
+  }
+
+  LockClient.QueuedLock queue(InodeId inode, FileLock wanted) throws ErrorCodeException {
+    return namespace.locks().queue(inode, wanted);
   }
 
   /**

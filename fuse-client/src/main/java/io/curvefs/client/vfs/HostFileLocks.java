@@ -8,6 +8,7 @@ import io.curvefs.client.meta.FileLockRecord;
 import io.curvefs.client.meta.FileLockRecord.HandleLock;
 import io.curvefs.client.meta.HeldFileLocks;
 import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.LockContention;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -125,14 +126,15 @@ final class HostFileLocks {
    * @throws ErrorCodeException EAGAIN if another owner's lock conflicts; EIO if this owner's locks
    *     are lost
    */
-  synchronized @Nullable Attributes set(long handle, FileLock change) throws IOException {
+  synchronized @Nullable Attributes set(long handle, FileLock change, LockContention contention)
+      throws IOException {
     LockOwner owner = LockOwner.of(change);
     // Record the handle first: the owner's previous handle may be released only now, and must not
     // release this lock with it. The kernel reuses the id of a closed file for the next one opened.
     handles.put(owner, handle);
     try {
       releaseDepartedOwners();
-      return change(owner, change);
+      return change(owner, change, contention);
     } finally {
       if (anyLockOf(owner) == null) {
         handles.remove(owner);
@@ -144,7 +146,8 @@ final class HostFileLocks {
   }
 
   @GuardedBy("this")
-  private @Nullable Attributes change(LockOwner owner, FileLock change) throws IOException {
+  private @Nullable Attributes change(LockOwner owner, FileLock change, LockContention contention)
+      throws IOException {
     FileLock own = anyLockOf(owner);
     if (change.getType() == FileLock.Type.NONE && own == null) {
       return null;
@@ -153,10 +156,13 @@ final class HostFileLocks {
       if (!conflicts(change).isEmpty()) {
         throw new ErrorCodeException(ErrorCode.EAGAIN);
       }
-      return send(change, own);
+      // A holder does not yield, because the waiters may be waiting for it.
+      return send(
+          change, own, own != null && contention.yields() ? LockContention.IMMEDIATE : contention);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.EAGAIN && owner.isFlock() && own != null) {
-        send(owner.unlock(), own); // as in flock(2): avoids deadlock between two upgraders
+        // as in flock(2): avoids deadlock between two upgraders
+        send(owner.unlock(), own, LockContention.IMMEDIATE);
       }
       throw e;
     }
@@ -173,7 +179,8 @@ final class HostFileLocks {
    */
   @GuardedBy("this")
   @CanIgnoreReturnValue
-  private @Nullable Attributes send(FileLock change, @Nullable FileLock own) throws IOException {
+  private @Nullable Attributes send(
+      FileLock change, @Nullable FileLock own, LockContention contention) throws IOException {
     if (own != null && !namespace.locks().holds(claimOf(own))) {
       HeldFileLocks lost = claimOf(own);
       if (change.getType() == FileLock.Type.NONE) {
@@ -194,7 +201,7 @@ final class HostFileLocks {
     }
     Attributes now;
     try {
-      now = request(change, own);
+      now = request(change, own, contention);
     } catch (ErrorCodeException e) {
       throw e.errorCode() == ErrorCode.BAD_REQUEST ? new ErrorCodeException(ErrorCode.ENOLCK) : e;
     }
@@ -206,13 +213,14 @@ final class HostFileLocks {
 
   /** A lock that may have been taken is recorded too, so that its owner's exit releases it. */
   @GuardedBy("this")
-  private @Nullable Attributes request(FileLock change, @Nullable FileLock own) throws IOException {
+  private @Nullable Attributes request(
+      FileLock change, @Nullable FileLock own, LockContention contention) throws IOException {
     boolean takes = change.getType() != FileLock.Type.NONE;
     HeldFileLocks claim = own != null ? claimOf(own) : liveClaim();
     save(change);
     if (claim != null) {
       try {
-        Attributes now = namespace.locks().set(claim, change);
+        Attributes now = namespace.locks().set(claim, change, contention);
         record(claim, change);
         return now;
       } catch (ErrorCodeException e) {
@@ -231,7 +239,7 @@ final class HostFileLocks {
         // Only other owners have lost their locks.
       }
     }
-    LockClient.FirstLockResult first = namespace.locks().first(inode, change);
+    LockClient.FirstLockResult first = namespace.locks().first(inode, change, contention);
     claims.add(first.claim());
     record(first.claim(), change);
     ErrorCodeException doubt = first.doubt();
@@ -359,7 +367,7 @@ final class HostFileLocks {
         if (own != null && !namespace.locks().holds(claimOf(own))) {
           discardLostLocks(owner);
         } else if (own != null) {
-          send(owner.unlock(), own);
+          send(owner.unlock(), own, LockContention.IMMEDIATE);
         }
         departedOwners.remove(owner);
       }

@@ -2,12 +2,14 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.vfs.FileLocks.LockWaiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -24,13 +26,12 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Queues blocking lock requests. They are retried immediately when a lock is released on this
- * mount, and with exponential backoff for locks held by other hosts; such a retry costs a request
- * but no Raft log entry. The timer never waits for a metaserver, so it also detects signals during
- * an outage. Thread-safe.
+ * The blocking lock requests of this mount. Each waits in the leader's queue and requests the lock
+ * in its turn. If the leader does not queue it, it polls with exponential backoff. The timer never
+ * waits for a metaserver, so it also detects signals during an outage. Thread-safe.
  */
 final class LockWaitQueue implements AutoCloseable {
-  /** The longest delay bounds how late a lock released by another host, or a signal, is noticed. */
+  /** The longest delay bounds how late a signal is noticed. */
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 100);
 
   private static final long RETRY_MILLIS = 1000;
@@ -49,7 +50,7 @@ final class LockWaitQueue implements AutoCloseable {
       Executors.newFixedThreadPool(
           REQUEST_THREADS, new DefaultThreadFactory("lock-requests", true));
 
-  /** Files whose waiters are being retried, and whether a lock was released here meanwhile. */
+  /** Files whose waiters are being retried, and whether another round is due. */
   @GuardedBy("this")
   private final Map<InodeId, Boolean> retrying = new HashMap<>();
 
@@ -64,7 +65,32 @@ final class LockWaitQueue implements AutoCloseable {
   @GuardedBy("this")
   private final Map<InodeId, List<PendingLock>> waits = new HashMap<>();
 
-  private record PendingLock(InodeId inode, long handle, FileLock lock, LockWaiter waiter) {}
+  private enum Stage {
+    /** Must join the leader's queue, or renew its place there. */
+    UNQUEUED,
+    /** Waits for the leader's reply, and sends nothing. */
+    QUEUED,
+    /** Requests the lock as soon as no local lock conflicts. */
+    READY,
+    /** Requests the lock in every round. */
+    POLLING
+  }
+
+  private static final class PendingLock {
+    final InodeId inode;
+    final long handle;
+    final FileLock lock;
+    final LockWaiter waiter;
+    volatile Stage stage = Stage.UNQUEUED;
+    volatile Runnable leaveQueue = () -> {};
+
+    PendingLock(InodeId inode, long handle, FileLock lock, LockWaiter waiter) {
+      this.inode = inode;
+      this.handle = handle;
+      this.lock = lock;
+      this.waiter = waiter;
+    }
+  }
 
   LockWaitQueue(FileLocks locks) {
     this.locks = locks;
@@ -83,6 +109,7 @@ final class LockWaitQueue implements AutoCloseable {
       schedule(inode, BACKOFF_MILLIS.first());
     }
     waits.computeIfAbsent(inode, absent -> new ArrayList<>()).add(wait);
+    wake(inode);
   }
 
   /**
@@ -107,7 +134,7 @@ final class LockWaitQueue implements AutoCloseable {
     return false;
   }
 
-  /** Retries the file's waiters after a lock was released on this mount. */
+  /** Starts a round for the file's waiters without waiting for the timer. */
   synchronized void wake(InodeId inode) {
     if (waits.containsKey(inode) && retrying.replace(inode, true) == null) {
       retry(inode);
@@ -124,7 +151,7 @@ final class LockWaitQueue implements AutoCloseable {
         () -> {
           for (PendingLock wait : waitsFor(inode)) {
             if (wait.waiter.isInterrupted() && claim(wait)) {
-              end(wait).failed(new ErrorCodeException(ErrorCode.EINTR));
+              fail(wait, new ErrorCodeException(ErrorCode.EINTR));
             }
           }
           synchronized (this) {
@@ -176,30 +203,83 @@ final class LockWaitQueue implements AutoCloseable {
   private void tryAll(InodeId inode) {
     Set<FileLock> rejected = new HashSet<>();
     for (PendingLock wait : waitsFor(inode)) {
-      if (!claim(wait)) {
+      if (wait.stage == Stage.UNQUEUED) {
+        enqueue(wait);
         continue;
       }
-      // If one waiter was rejected, the same request from another owner that holds no locks would
+      if (wait.stage == Stage.QUEUED || !claim(wait)) {
+        continue;
+      }
+      // If a polling waiter was rejected, the same request from another owner that holds no locks
+      // would
       // be rejected too.
       FileLock ownerless = wait.lock.toBuilder().clearOwner().clearPid().build();
       try {
         if (wait.waiter.isInterrupted()) {
           throw new ErrorCodeException(ErrorCode.EINTR);
         }
-        if (!rejected.contains(ownerless) || locks.hasAny(inode, LockOwner.of(wait.lock))) {
+        if (wait.stage == Stage.READY
+            || !rejected.contains(ownerless)
+            || locks.hasAny(inode, LockOwner.of(wait.lock))) {
           Attributes now = locks.attempt(inode, wait.handle, wait.lock);
           locks.grant(end(wait), now);
         }
       } catch (IOException | RuntimeException e) {
         if (e instanceof ErrorCodeException why && why.errorCode() == ErrorCode.EAGAIN) {
           rejected.add(ownerless);
+          if (wait.stage == Stage.READY && locks.localConflicts(inode, wait.lock).isEmpty()) {
+            wait.stage = Stage.UNQUEUED;
+          }
         } else {
-          end(wait).failed(e);
+          fail(wait, e);
         }
       } finally {
         unclaim(wait);
       }
     }
+  }
+
+  /** Does not claim the wait, so a signal can end it while the mount waits for a session. */
+  private void enqueue(PendingLock wait) {
+    LockClient.QueuedLock queued;
+    try {
+      queued = locks.queue(wait.inode, wait.lock);
+    } catch (ErrorCodeException | RuntimeException e) {
+      if (claim(wait)) {
+        fail(wait, e);
+      }
+      return;
+    }
+    wait.stage = Stage.QUEUED;
+    wait.leaveQueue = queued.cancel();
+    if (!waitsFor(wait.inode).contains(wait)) {
+      queued.cancel().run();
+    }
+    queued
+        .turn()
+        .whenComplete(
+            (turn, failure) -> {
+              if (failure != null) {
+                // The request for the lock reports an error that persists.
+                boolean isOutage =
+                    RpcErrors.unwrap(failure) instanceof ErrorCodeException why
+                        && LockClient.isInDoubt(why);
+                wait.stage = isOutage ? Stage.UNQUEUED : Stage.READY;
+                return;
+              }
+              wait.stage =
+                  switch (turn) {
+                    case YOUR_TURN -> Stage.READY;
+                    case ASK_AGAIN -> Stage.UNQUEUED;
+                    case NOT_QUEUED, UNRECOGNIZED -> Stage.POLLING;
+                  };
+              wake(wait.inode);
+            });
+  }
+
+  private void fail(PendingLock wait, Exception why) {
+    end(wait).failed(why);
+    wait.leaveQueue.run();
   }
 
   private synchronized List<PendingLock> waitsFor(InodeId inode) {

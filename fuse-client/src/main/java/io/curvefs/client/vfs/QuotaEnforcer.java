@@ -2,38 +2,54 @@ package io.curvefs.client.vfs;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.FileSystemUsage;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.RpcFutures;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
+import io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashSet;
-import java.util.Iterator;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Enforces directory quotas on this mount's writes and creates. Adds local growth to the usage
- * reported by the metaservers, and refreshes that usage every second while it grows and before
- * rejecting an operation. It therefore misses data that other mounts committed within the last
- * second or have not committed yet. Sends no requests outside trees with a quota. Thread-safe.
+ * reported by the metaservers, and refreshes that usage in the background every second while it
+ * grows. An operation waits for a refresh only in a tree that was idle, or before it is rejected.
+ * Sends no requests outside trees with a quota. Thread-safe.
  */
 final class QuotaEnforcer {
   private static final Logger log = LoggerFactory.getLogger(QuotaEnforcer.class);
 
   private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  /** Older usage is not relied on. Exceeds the age that it reaches while a tree keeps growing. */
+  private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  /** The most refreshes that one operation waits for. */
+  private static final int WAITS_MAX = 4;
+
+  private static final int REFRESH_THREADS = 16;
 
   /**
    * Timeout of a usage query. Writes continue with the last known usage while a Raft group is
@@ -45,13 +61,36 @@ final class QuotaEnforcer {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final Executor refreshes;
+  private final LongSupplier nanoClock;
 
   private final Cache<Long, DirectoryQuota> trees =
       Caffeine.newBuilder().maximumSize(TREES_MAX).build();
 
   QuotaEnforcer(NamespaceClient namespace, OpenFiles files) {
+    this(namespace, files, refreshThreads(), System::nanoTime);
+  }
+
+  QuotaEnforcer(
+      NamespaceClient namespace, OpenFiles files, Executor refreshes, LongSupplier nanoClock) {
+    this.refreshes = refreshes;
+    this.nanoClock = nanoClock;
     this.namespace = namespace;
     this.files = files;
+  }
+
+  /** Idle threads end, so the pool needs no shutdown. It has at most one task for each quota. */
+  private static Executor refreshThreads() {
+    ThreadPoolExecutor pool =
+        new ThreadPoolExecutor(
+            REFRESH_THREADS,
+            REFRESH_THREADS,
+            2,
+            TimeUnit.SECONDS,
+            new LinkedBlockingQueue<>(),
+            new DefaultThreadFactory("quota-refresh", true));
+    pool.allowCoreThreadTimeOut(true);
+    return pool;
   }
 
   /** Charges inodes and their bytes that are about to be created in a directory. */
@@ -143,7 +182,7 @@ final class QuotaEnforcer {
     return max == 0 ? Long.MAX_VALUE : max - used;
   }
 
-  /** The limit and usage of one quota. Its monitor is held during a refresh. */
+  /** The limit and usage of one quota. Its monitor is never held during a request or a wait. */
   private final class DirectoryQuota {
     private final long directory;
 
@@ -157,70 +196,128 @@ final class QuotaEnforcer {
     private long inodesUsed;
 
     @GuardedBy("this")
-    private long freshUntil = System.nanoTime();
+    private long refreshedAt = nanoClock.getAsLong() - IDLE_NANOS;
 
-    /** Files whose local growth may not be known to the metaservers yet. */
     @GuardedBy("this")
-    private final Set<InodeId> grown = new HashSet<>();
+    private boolean hasRefreshFailed;
+
+    @GuardedBy("this")
+    private @Nullable CompletableFuture<Boolean> running;
+
+    /** Charged since the latest refresh began, whose result may or may not include it. */
+    @GuardedBy("this")
+    private long recentBytes;
+
+    @GuardedBy("this")
+    private long recentInodes;
+
+    /** Files whose growth may not be known to the metaservers yet, with a count of charges. */
+    private final Map<InodeId, Long> grown = new ConcurrentHashMap<>();
 
     DirectoryQuota(long directory) {
       this.directory = directory;
     }
 
-    synchronized void charge(long bytes, int inodes, @Nullable InodeId file)
-        throws ErrorCodeException {
-      if (System.nanoTime() - freshUntil >= 0 || !fits(bytes, inodes)) {
-        refresh();
+    void charge(long bytes, int inodes, @Nullable InodeId file) throws ErrorCodeException {
+      boolean isConfirmed = false; // by a refresh that began during this call
+      for (int waits = 0; ; waits++) {
+        CompletableFuture<Boolean> awaited;
+        synchronized (this) {
+          long age = nanoClock.getAsLong() - refreshedAt;
+          boolean isUsable = age < IDLE_NANOS || hasRefreshFailed || waits > 0;
+          if (isUsable && fits(bytes, inodes, bytesUsed, inodesUsed)) {
+            if (age >= FRESH_NANOS) {
+              startRefresh(); // first, so that this charge is added to its result
+            }
+            add(bytes, inodes, file);
+            return;
+          }
+          boolean mayFit =
+              !hasRefreshFailed
+                  && fits(bytes, inodes, bytesUsed - recentBytes, inodesUsed - recentInodes);
+          if ((isConfirmed && !mayFit) || waits == WAITS_MAX) {
+            throw new ErrorCodeException(
+                directory == InodeId.ROOT.value() ? ErrorCode.ENOSPC : ErrorCode.EDQUOT);
+          }
+          isConfirmed = running == null || waits > 0;
+          awaited = startRefresh();
+        }
+        RpcFutures.await(awaited);
       }
-      if (!fits(bytes, inodes)) {
-        throw new ErrorCodeException(
-            directory == InodeId.ROOT.value() ? ErrorCode.ENOSPC : ErrorCode.EDQUOT);
-      }
+    }
+
+    @GuardedBy("this")
+    private void add(long bytes, int inodes, @Nullable InodeId file) {
       bytesUsed += bytes;
       inodesUsed += inodes;
+      recentBytes += bytes;
+      recentInodes += inodes;
       if (file != null) {
-        grown.add(file);
+        grown.merge(file, 1L, Long::sum);
       }
     }
 
     @GuardedBy("this")
-    private boolean fits(long bytes, int inodes) {
-      return (bytes == 0 || bytes <= remaining(quota.getBytesMax(), bytesUsed))
-          && (inodes == 0 || inodes <= remaining(quota.getInodesMax(), inodesUsed));
+    private boolean fits(long bytes, int inodes, long bytesBefore, long inodesBefore) {
+      return (bytes == 0 || bytes <= remaining(quota.getBytesMax(), bytesBefore))
+          && (inodes == 0 || inodes <= remaining(quota.getInodesMax(), inodesBefore));
     }
 
+    /** Returns the refresh in progress, after starting one if there is none. */
     @GuardedBy("this")
-    private void refresh() {
+    @CanIgnoreReturnValue
+    private CompletableFuture<Boolean> startRefresh() {
+      if (running == null) {
+        recentBytes = 0;
+        recentInodes = 0;
+        running = CompletableFuture.supplyAsync(this::refresh, refreshes);
+      }
+      return running;
+    }
+
+    /** Returns whether all groups responded. */
+    private boolean refresh() {
+      QuotaUse use = null;
       try {
         long uncommitted = uncommitted(); // first, so that data committed meanwhile is not missed
-        QuotaUse use =
+        QuotaUse committed =
             namespace
                 .meta()
                 .quotas()
                 .count(List.of(directory), QUERY_TIMEOUT)
                 .uses()
                 .getOrDefault(new InodeId(directory), QuotaUse.getDefaultInstance());
-        quota = use.getQuota();
-        bytesUsed = use.getBytes() + uncommitted;
-        inodesUsed = use.getInodes();
+        use = committed.toBuilder().setBytes(committed.getBytes() + uncommitted).build();
       } catch (ErrorCodeException e) {
         log.warn(
             "cannot refresh the quota usage of directory {}; enforcing the quota with stale usage: {}",
             directory,
             e.getMessage());
+      } finally {
+        endRefresh(use);
       }
-      freshUntil = System.nanoTime() + FRESH_NANOS;
+      return use != null;
     }
 
-    @GuardedBy("this")
+    private synchronized void endRefresh(@Nullable QuotaUse use) {
+      if (use != null) {
+        quota = use.getQuota();
+        bytesUsed = use.getBytes() + recentBytes;
+        inodesUsed = use.getInodes() + recentInodes;
+      }
+      hasRefreshFailed = use == null;
+      refreshedAt = nanoClock.getAsLong();
+      running = null;
+    }
+
     private long uncommitted() throws ErrorCodeException {
       long bytes = 0;
-      for (Iterator<InodeId> each = grown.iterator(); each.hasNext(); ) {
-        InodeId inode = each.next();
+      for (Map.Entry<InodeId, Long> charged : new HashMap<>(grown).entrySet()) {
+        InodeId inode = charged.getKey();
         FileIo file = files.find(inode);
         Attributes committed = file == null ? null : namespace.lastKnown(inode);
         if (file == null || committed == null || committed.nlink() == 0) {
-          each.remove();
+          grown.remove(inode, charged.getValue());
         } else {
           bytes += file.withUncommitted(() -> committed).quotaBytes() - committed.quotaBytes();
         }

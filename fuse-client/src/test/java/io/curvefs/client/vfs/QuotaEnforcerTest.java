@@ -4,9 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.ServerId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Quota;
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -23,6 +28,64 @@ class QuotaEnforcerTest extends OnLocalMount {
     tree = make(root, "tree", FileType.DIRECTORY);
     mount.meta.quotas().set(tree, quota.build());
     mount.namespace.freshAttributes(tree);
+  }
+
+  @Test
+  void charges_do_not_wait_for_a_refresh_and_are_added_to_its_result() throws IOException {
+    limit(Quota.newBuilder().setInodesMax(100));
+    AtomicLong nanos = new AtomicLong();
+    List<Runnable> refreshes = new ArrayList<>();
+    Executor stallsTheSecond =
+        task -> {
+          refreshes.add(task);
+          if (refreshes.size() != 2) {
+            new Thread(task).start();
+          }
+        };
+    QuotaEnforcer quotas = new QuotaEnforcer(mount.namespace, null, stallsTheSecond, nanos::get);
+    quotas.chargeCreate(tree, 0, 0);
+    double requests = mount.requests("GET_QUOTAS");
+
+    nanos.addAndGet(2_000_000_000L);
+    for (int i = 0; i < 100; i++) {
+      quotas.chargeCreate(tree, 0, 1);
+    }
+    assertThat(refreshes).hasSize(2);
+    assertThat(mount.requests("GET_QUOTAS")).isEqualTo(requests);
+
+    refreshes.get(1).run();
+    quotas.chargeCreate(tree, 0, 1);
+    assertThat(refreshes).as("a quota that seems full is checked").hasSize(3);
+  }
+
+  @Test
+  void charges_continue_up_to_the_known_limit_without_metaservers() throws IOException {
+    limit(Quota.newBuilder().setInodesMax(100));
+    AtomicLong nanos = new AtomicLong();
+    List<Runnable> stalled = new ArrayList<>();
+    Executor refreshes =
+        task -> {
+          if (nanos.get() == 0) {
+            new Thread(task).start();
+          } else {
+            stalled.add(task);
+          }
+        };
+    QuotaEnforcer quotas = new QuotaEnforcer(mount.namespace, null, refreshes, nanos::get);
+    quotas.chargeCreate(tree, 0, 1);
+    ServerId server = cluster.running().get(0);
+    cluster.stop(server);
+    try {
+      assertThat(refusal(() -> quotas.chargeCreate(tree, 0, 100))).isEqualTo(ErrorCode.EDQUOT);
+      nanos.addAndGet(60_000_000_000L);
+      for (int i = 0; i < 99; i++) {
+        quotas.chargeCreate(tree, 0, 1);
+      }
+      assertThat(stalled).hasSize(1);
+    } finally {
+      cluster.start(server);
+      cluster.awaitGroups();
+    }
   }
 
   @Test

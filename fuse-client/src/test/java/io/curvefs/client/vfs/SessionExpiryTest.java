@@ -432,12 +432,15 @@ class SessionExpiryTest {
   void a_signal_ends_a_wait_for_a_lock_while_the_request_of_another_waiter_hangs()
       throws Exception {
     long ours = create("file");
-    lock(other.vfs, openElsewhere("file"), EXCLUSIVE);
+    long theirs = openElsewhere("file");
+    lock(other.vfs, theirs, EXCLUSIVE);
     Answer first = new Answer();
     Answer second = new Answer();
-    vfs.locks().await(ours, flock(1, EXCLUSIVE), first);
+    vfs.locks().await(ours, flock(1, SHARED), first);
     vfs.locks().await(ours, flock(2, EXCLUSIVE), second);
-    link.failAt(change(KindCase.SET_LOCK), Loss.REQUEST).get();
+    CompletableFuture<Boolean> hangs = link.failAt(change(KindCase.SET_LOCK), Loss.REQUEST);
+    lock(other.vfs, theirs, SHARED); // only the first waiter gets a turn
+    hangs.get();
 
     second.interrupted.set(true);
 

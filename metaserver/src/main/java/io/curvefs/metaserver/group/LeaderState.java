@@ -11,6 +11,7 @@ import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
+import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -20,7 +21,9 @@ import io.curvefs.runtime.time.WallClock;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -38,6 +41,7 @@ public final class LeaderState {
   private final int era = WallClock.SYSTEM.idSeconds();
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
+  private final FileLockQueues locks;
   private final InodeLeaseTable leases;
   private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames = new KernelNameDeadlines(System::nanoTime);
@@ -78,6 +82,13 @@ public final class LeaderState {
     this.group = group;
     this.term = term;
     this.inodes = new InodeAllocator(rows);
+    this.locks =
+        new FileLockQueues(
+            file -> FileLockRows.of(rows, file.fileSystem(), file.inode().value()),
+            (delay, task) ->
+                CompletableFuture.delayedExecutor(
+                        delay.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)
+                    .execute(task));
     this.space = new FreeBlockAllocator(rows);
     List<SessionId> sessions =
         rows.scan(RowKeys.sessions(), null, SESSIONS_MAX).stream()
@@ -133,6 +144,10 @@ public final class LeaderState {
     return versions;
   }
 
+  public FileLockQueues locks() {
+    return locks;
+  }
+
   public KernelNameDeadlines kernelNames() {
     return kernelNames;
   }
@@ -142,6 +157,7 @@ public final class LeaderState {
     // must come first: it may mark the session's open files as uncertain
     leases.removeSession(session);
     opens.removeSession(session);
+    locks.removeSession(session);
   }
 
   /**

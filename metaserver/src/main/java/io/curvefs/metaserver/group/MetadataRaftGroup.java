@@ -85,6 +85,7 @@ public final class MetadataRaftGroup {
             if (ended != null) {
               // the free-space map is large, and background tasks keep references to old terms
               ended.space().end();
+              ForkJoinPool.commonPool().execute(ended.locks()::close);
               ForkJoinPool.commonPool().execute(ended.leases()::close); // completes all waiters
             }
           }

@@ -84,6 +84,9 @@ public final class ServerMetrics implements AutoCloseable {
       leasePolls.increment();
       return;
     }
+    if (request instanceof ReadRequest read && read.getGetLocks().hasWanted()) {
+      return;
+    }
     requests
         .computeIfAbsent(
             operation(method, request),

@@ -12,12 +12,15 @@ import io.curvefs.proto.SetLock;
 import java.util.List;
 
 /**
- * flock(2), and F_SETLK of fcntl(2). Never waits: a blocking caller retries. The response includes
- * the inode, so that the new lock holder sees the previous holder's writes.
+ * flock(2), and F_SETLK of fcntl(2). Never waits: a blocking caller queues for its turn. The
+ * response includes the inode, so that the new lock holder sees the previous holder's writes.
  */
 final class FileLockOperation {
-  /** Maximum number of locks per file, because they are stored in one row. */
-  private static final int LOCKS_MAX = 4096;
+  /**
+   * Maximum number of locks per file, because they are stored in one row. Only the leader checks
+   * it, so replicas may differ in it.
+   */
+  private static final int LOCKS_MAX = 16_384;
 
   private FileLockOperation() {}
 

@@ -78,6 +78,19 @@ record MutationService(
     return new InFlightMutation(group, request, deadline).start();
   }
 
+  /** Fails a request without planning it, unless an earlier delivery of it was applied. */
+  CompletableFuture<MutateReply> reject(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      MutateRequest request,
+      Deadline deadline,
+      ErrorCodeException refusal) {
+    InFlightMutation mutation = new InFlightMutation(group, request, deadline);
+    return admission
+        .admit(group, leadership, mutation.session)
+        .thenCompose(admitted -> mutation.reject(leadership, refusal));
+  }
+
   /** One in-flight request. */
   private final class InFlightMutation {
     private final MetadataRaftGroup group;

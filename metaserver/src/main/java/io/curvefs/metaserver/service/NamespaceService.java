@@ -19,6 +19,7 @@ import java.util.concurrent.ScheduledExecutorService;
 public final class NamespaceService {
   private final NamespaceReadService reads;
   private final MutationService mutations;
+  private final FileLockService locks;
   private final OpenFileReportService openReports;
   private final RequestOutcomeService lostReplies;
 
@@ -58,12 +59,16 @@ public final class NamespaceService {
             transactionThreads,
             supply,
             timer);
+    this.locks = new FileLockService(mutations, timer);
     this.openReports = new OpenFileReportService(placement, admission);
     this.lostReplies = new RequestOutcomeService(placement, liveSessions);
   }
 
   public CompletableFuture<ReadReply> read(
       MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
+    if (request.getGetLocks().hasWanted()) {
+      return locks.await(group, request);
+    }
     return request.hasGetLostReply()
         ? lostReplies.handle(group, request)
         : reads.handle(group, request, deadline);
@@ -71,7 +76,9 @@ public final class NamespaceService {
 
   public CompletableFuture<MutateReply> mutate(
       MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
-    return mutations.handle(group, request, deadline);
+    return request.hasSetLock()
+        ? locks.set(group, request, deadline)
+        : mutations.handle(group, request, deadline);
   }
 
   public CompletableFuture<KeepOpenReply> keepOpen(
