@@ -11,6 +11,7 @@ public final class ErrorCodeException extends IOException {
   @Serial private static final long serialVersionUID = 1;
 
   private final ErrorCode errorCode;
+  private final int retryAfterMillis;
 
   public ErrorCodeException(ErrorCode errorCode) {
     this(errorCode, errorCode.text());
@@ -22,8 +23,18 @@ public final class ErrorCodeException extends IOException {
    * @param detail one line for the user that says what failed and, if possible, how to fix it
    */
   public ErrorCodeException(ErrorCode errorCode, String detail) {
+    this(errorCode, detail, 0);
+  }
+
+  public ErrorCodeException(ErrorCode errorCode, String detail, int retryAfterMillis) {
     super(detail);
     this.errorCode = errorCode;
+    this.retryAfterMillis = retryAfterMillis;
+  }
+
+  /** Returns the delay that an overloaded server asks for before a retry; 0 for other errors. */
+  public int retryAfterMillis() {
+    return retryAfterMillis;
   }
 
   public ErrorCode errorCode() {

@@ -28,11 +28,17 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** Collects the status of the coordinator and of each metaserver. */
 final class ClusterStatusCollector {
   private static final Duration RPC_TIMEOUT = Duration.ofSeconds(5);
-  private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
+
+  /** For a server that is known to run. On a busy host, it or this process can be very slow. */
+  private static final Duration LIVE_SERVER_TIMEOUT = Duration.ofSeconds(15);
+
+  /** For a server that the coordinator does not hear from either. */
+  private static final Duration SILENT_SERVER_TIMEOUT = Duration.ofSeconds(2);
 
   /** Followers learn of a new leader within this time; a longer gap is a fault. */
   private static final Duration LEADER_CHANGE_MAX = Duration.ofSeconds(1);
@@ -50,15 +56,25 @@ final class ClusterStatusCollector {
    * @throws IllegalArgumentException if the token is missing or rejected
    */
   static ReportedClusterStatus collect(AdminClient client, List<HostPort> given) {
+    return collect(client, given, false);
+  }
+
+  private static ReportedClusterStatus collect(
+      AdminClient client, List<HostPort> given, boolean hasCoordinator) {
     Routing routing;
     try {
-      routing = client.route("", RPC_TIMEOUT);
+      routing = client.route("", hasCoordinator ? LIVE_SERVER_TIMEOUT : RPC_TIMEOUT);
     } catch (IOException e) {
       if (RpcErrors.isAuthFailure(e)) {
         throw new IllegalArgumentException(e.getMessage(), e);
       }
+      List<MetaserverStatus> servers =
+          servers(client, discoverServers(client, given), Routing.getDefaultInstance(), Map.of());
+      if (!hasCoordinator && servers.stream().anyMatch(server -> server.leads().contains(0))) {
+        return collect(client, given, true);
+      }
       return new ReportedClusterStatus(
-          servers(client, discoverServers(client, given), Routing.getDefaultInstance(), Map.of()),
+          servers,
           Routing.getDefaultInstance(),
           BalanceReply.getDefaultInstance(),
           String.valueOf(e.getMessage()));
@@ -88,7 +104,7 @@ final class ClusterStatusCollector {
   /** Returns the servers known to any of the given ones, or the given ones if none responds. */
   private static Map<HostPort, Integer> discoverServers(AdminClient client, List<HostPort> given) {
     List<CompletableFuture<HelloReply>> asked =
-        given.stream().map(server -> client.hello(server, HELLO_TIMEOUT)).toList();
+        given.stream().map(server -> client.hello(server, RPC_TIMEOUT)).toList();
     Map<HostPort, Integer> ids = new LinkedHashMap<>();
     asked.stream()
         .map(answer -> answer.exceptionally(down -> HelloReply.getDefaultInstance()).join())
@@ -103,11 +119,20 @@ final class ClusterStatusCollector {
     try {
       BalanceRequest show = BalanceRequest.getDefaultInstance();
       return client
-          .callCoordinator(CoordinateRequest.newBuilder().setBalance(show), RPC_TIMEOUT)
+          .callCoordinator(CoordinateRequest.newBuilder().setBalance(show), LIVE_SERVER_TIMEOUT)
           .getBalance();
     } catch (IOException e) {
       return BalanceReply.getDefaultInstance(); // the coordinator runs an older version
     }
+  }
+
+  private static Duration statsTimeout(@Nullable ServerBalance reported) {
+    if (reported == null || !reported.hasSilentMillis() || reported.getUnheard()) {
+      return RPC_TIMEOUT;
+    }
+    return reported.getSilentMillis() < RPC_TIMEOUT.toMillis()
+        ? LIVE_SERVER_TIMEOUT
+        : SILENT_SERVER_TIMEOUT;
   }
 
   private static List<MetaserverStatus> servers(
@@ -120,11 +145,13 @@ final class ClusterStatusCollector {
     Map<HostPort, Set<Integer>> unreachable;
     try (RaftStatsClient counters =
         new RaftStatsClient(List.copyOf(ids.keySet()), client.credentials())) {
-      answers = counters.read();
+      answers = counters.read(server -> statsTimeout(reportedByCoordinator.get(ids.get(server))));
       if (ids.keySet().stream()
           .anyMatch(address -> !leaderless(address, ids, answers, routing).isEmpty())) {
         LockSupport.parkNanos(LEADER_CHANGE_MAX.toNanos());
-        later = counters.read();
+        later =
+            counters.read(
+                server -> answers.containsKey(server) ? LIVE_SERVER_TIMEOUT : Duration.ZERO);
       } else {
         later = answers;
       }

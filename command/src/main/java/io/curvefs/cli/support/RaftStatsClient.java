@@ -15,10 +15,11 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.function.Function;
 
 /**
- * Queries metaservers for their Raft counters and free disk space. Servers that do not respond
- * quickly are skipped.
+ * Queries metaservers for their Raft counters and free disk space. Servers that do not respond in
+ * time are skipped.
  */
 public final class RaftStatsClient implements AutoCloseable {
   private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(1);
@@ -40,10 +41,15 @@ public final class RaftStatsClient implements AutoCloseable {
     this.servers = servers;
   }
 
-  /** Returns the counters of each server that responds. */
+  /** Returns the counters of each server that responds quickly enough for a live display. */
   public Map<HostPort, Map<String, Double>> read() {
+    return read(server -> RESPONSE_TIMEOUT);
+  }
+
+  /** Returns the counters of each server that responds within its timeout. */
+  public Map<HostPort, Map<String, Double>> read(Function<HostPort, Duration> timeouts) {
     Map<HostPort, Map<String, Double>> counters = new LinkedHashMap<>();
-    query(servers, ServerStatsRequest.getDefaultInstance(), RESPONSE_TIMEOUT)
+    query(servers, ServerStatsRequest.getDefaultInstance(), timeouts)
         .forEach((server, reply) -> counters.put(server, relevantCounters(reply.getValuesMap())));
     return counters;
   }
@@ -58,7 +64,7 @@ public final class RaftStatsClient implements AutoCloseable {
     ServerStatsRequest request =
         ServerStatsRequest.newBuilder().addAllProbeServers(ids.values()).build();
     Map<HostPort, Set<Integer>> unreachable = new LinkedHashMap<>();
-    query(ids.keySet(), request, PROBE_TIMEOUT)
+    query(ids.keySet(), request, server -> PROBE_TIMEOUT)
         .forEach(
             (server, reply) ->
                 unreachable.put(server, Set.copyOf(reply.getUnreachableServersList())));
@@ -66,11 +72,15 @@ public final class RaftStatsClient implements AutoCloseable {
   }
 
   private Map<HostPort, ServerStatsReply> query(
-      Collection<HostPort> targets, ServerStatsRequest request, Duration timeout) {
+      Collection<HostPort> targets,
+      ServerStatsRequest request,
+      Function<HostPort, Duration> timeouts) {
     Map<HostPort, CompletableFuture<ServerStatsReply>> asked = new LinkedHashMap<>();
     for (HostPort server : targets) {
       asked.put(
-          server, rpc.call(server, RpcMethod.STATS, request, ServerStatsReply.class, timeout));
+          server,
+          rpc.call(
+              server, RpcMethod.STATS, request, ServerStatsReply.class, timeouts.apply(server)));
     }
     Map<HostPort, ServerStatsReply> answers = new LinkedHashMap<>();
     asked.forEach(

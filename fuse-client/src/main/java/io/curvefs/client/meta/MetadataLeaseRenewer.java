@@ -40,7 +40,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
 
   /**
    * The timeout of one attempt. It is short because another mount's mutation may be waiting on a
-   * lost response.
+   * lost response. {@link LeaderClient} still accepts a late response.
    */
   private static final Duration ATTEMPT_TIMEOUT = Duration.ofMillis(WAIT_MILLIS + 1000);
 

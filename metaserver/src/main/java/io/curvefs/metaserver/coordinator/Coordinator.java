@@ -13,6 +13,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.ProgressClock;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -33,6 +34,7 @@ public final class Coordinator {
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> raft;
   private final WallClock clock;
   private final LongSupplier nanoTime;
+  private final ProgressClock sessionClock = new ProgressClock(System::nanoTime);
   private volatile @Nullable LeaderTerm leaderTerm;
 
   /** The in-memory state of one leadership term. */
@@ -55,6 +57,14 @@ public final class Coordinator {
     this.clock = clock;
   }
 
+  /**
+   * Records that this server can receive heartbeats. Sessions age only while this keeps being
+   * called.
+   */
+  public void recordProgress() {
+    sessionClock.recordProgress();
+  }
+
   public void attachReplica(RaftGroupReplica<CoordinatorOutcome> group) {
     raft = group;
     group.listen(
@@ -64,7 +74,7 @@ public final class Coordinator {
             SessionLeases leases =
                 new SessionLeases(
                     sessionLease,
-                    System::nanoTime,
+                    sessionClock::nanos,
                     tables().sessions().stream()
                         .map(session -> new SessionId(session.getId()))
                         .toList());

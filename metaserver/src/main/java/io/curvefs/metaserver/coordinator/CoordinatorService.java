@@ -114,8 +114,15 @@ public final class CoordinatorService {
       case DELETE_FS -> jobs.delete(leaderTerm, request.getDeleteFs().getName());
       case OPEN_SESSION ->
           coordinator.read(tables -> open(leaderTerm, tables, request.getOpenSession(), caller));
-      case HEARTBEAT ->
-          coordinator.query(tables -> renew(leaderTerm, tables, request.getHeartbeat(), caller));
+      case HEARTBEAT -> {
+        // also before the read barrier, which can be slow or fail on an overloaded server
+        int session = request.getHeartbeat().getSession();
+        if (session > 0) {
+          leaderTerm.leases().renew(new SessionId(session));
+        }
+        yield coordinator.query(
+            tables -> renew(leaderTerm, tables, request.getHeartbeat(), caller));
+      }
       case CLOSE_SESSION -> close(leaderTerm, request.getCloseSession().getSession());
       case SERVER_BEAT ->
           coordinator.read(

@@ -37,19 +37,15 @@ final class SessionLeases {
   @GuardedBy("this")
   private final Set<SessionId> closing = new HashSet<>();
 
-  @GuardedBy("this")
-  private long lastCheckedAt;
-
   /**
    * Starts a full lease for each live session.
    *
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
+   * @param nanoTime a monotonic clock that stops while this server cannot receive heartbeats
    */
   SessionLeases(Duration lease, LongSupplier nanoTime, Collection<SessionId> live) {
     this.lease = lease;
     this.inherited = Set.copyOf(live);
     this.nanoTime = nanoTime;
-    this.lastCheckedAt = nanoTime.getAsLong();
     live.forEach(this::begin);
   }
 
@@ -140,18 +136,9 @@ final class SessionLeases {
     return now - at > period.toNanos();
   }
 
-  /**
-   * Returns the sessions whose lease has expired. Must be called every second: a long gap between
-   * calls means that this process was paused and could not receive heartbeats, so the gap is not
-   * counted.
-   */
+  /** Returns the sessions whose lease has expired. */
   synchronized List<SessionId> expired() {
     long now = nanoTime.getAsLong();
-    long sinceLastCheck = now - lastCheckedAt;
-    lastCheckedAt = now;
-    if (sinceLastCheck > lease.toNanos() / 2) {
-      lastHeartbeat.replaceAll((session, at) -> Math.min(now, at + sinceLastCheck));
-    }
     return lastHeartbeat.entrySet().stream()
         .filter(entry -> hasExpired(entry.getKey(), entry.getValue(), now))
         .map(Map.Entry::getKey)

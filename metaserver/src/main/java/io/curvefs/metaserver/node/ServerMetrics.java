@@ -57,6 +57,7 @@ public final class ServerMetrics implements AutoCloseable {
 
   private final MeterRegistry registry;
   private final Counter leasePolls;
+  private final Counter overloads;
   private final Map<String, Timer> requests = new ConcurrentHashMap<>();
 
   /**
@@ -73,6 +74,7 @@ public final class ServerMetrics implements AutoCloseable {
   public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
     this.leasePolls = registry.counter("curvefs.server.lease.polls");
+    this.overloads = registry.counter("curvefs.server.overload.rejections");
     ProcessLabels.registerServer(registry, config.id().value());
     ProcessMeters.register(registry);
     gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
@@ -93,6 +95,11 @@ public final class ServerMetrics implements AutoCloseable {
             operation ->
                 LatencyTimers.timer(registry, "curvefs.server.requests", "operation", operation))
         .record(nanos, TimeUnit.NANOSECONDS);
+  }
+
+  /** Counts a request that was rejected because of overload. */
+  public void recordOverload() {
+    overloads.increment();
   }
 
   private static String operation(RpcMethod method, MessageLite request) {

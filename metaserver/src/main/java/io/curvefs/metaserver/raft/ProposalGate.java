@@ -41,6 +41,11 @@ final class ProposalGate {
     dispatch(outcome, propose);
   }
 
+  /** Returns the number of submitted proposals that have no outcome yet. */
+  synchronized int pending() {
+    return inFlight + waiting.size();
+  }
+
   private void dispatch(CompletableFuture<?> outcome, Runnable propose) {
     outcome.whenComplete((done, failure) -> onCompleted());
     propose.run();

@@ -24,6 +24,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -49,6 +50,7 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
   private final Executor callbackExecutor;
   private final Runnable whenClosed;
   private final ProposalGate gate = new ProposalGate();
+  private final AtomicInteger pendingBarriers = new AtomicInteger();
 
   /** The latest membership change that this server has started. */
   @GuardedBy("this")
@@ -176,7 +178,19 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
             callbackExecutor.execute(() -> completeBarrier(status, passed));
           }
         });
+    pendingBarriers.incrementAndGet();
+    passed.whenComplete((done, failure) -> pendingBarriers.decrementAndGet());
     return passed;
+  }
+
+  /** Returns the number of read barriers that have not completed. */
+  public int pendingBarriers() {
+    return pendingBarriers.get();
+  }
+
+  /** Returns the number of this server's proposals that have no outcome yet. */
+  public int pendingProposals() {
+    return gate.pending();
   }
 
   private void completeBarrier(Status status, CompletableFuture<@Nullable Void> passed) {

@@ -49,6 +49,8 @@ import io.curvefs.proto.SteerReply;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.QueueFullException;
+import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -67,8 +69,10 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -87,6 +91,7 @@ public final class MetaServer implements AutoCloseable {
   private static final int RPC_THREADS = Math.max(2, CORES / 2);
   private static final int READER_THREADS = Math.max(4, CORES / 2);
   private static final int PROBE_THREADS = 16;
+  private static final int CONTROL_THREADS = 4;
   private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
 
   /** Maximum number of requests queued for each thread pool. */
@@ -205,7 +210,15 @@ public final class MetaServer implements AutoCloseable {
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
 
-    ExecutorService readers = closeOnShutdown(pool("reader", READER_THREADS));
+    ReplyBacklog replies = new ReplyBacklog(RPC_THREADS);
+    ExecutorService readerPool = closeOnShutdown(pool("reader", READER_THREADS));
+    Executor readers =
+        task ->
+            readerPool.execute(
+                () -> {
+                  replies.awaitCapacity();
+                  task.run();
+                });
     GroupLeaderRouter groupPort = new GroupLeaderRouter(hosted, leaders, readers);
     TransactionFinisher finisher = new TransactionFinisher(groupPort);
     TransactionDriver transactions =
@@ -306,6 +319,7 @@ public final class MetaServer implements AutoCloseable {
             new BackupService(
                 self, hosted::raft, readers, System::nanoTime, scheduler("backup", 1)));
     ExecutorService probes = closeOnShutdown(pool("raft-probe", PROBE_THREADS));
+    ExecutorService control = closeOnShutdown(pool("control", CONTROL_THREADS));
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
     LeadershipTransfer leadershipTransfer =
         new LeadershipTransfer(
@@ -346,12 +360,17 @@ public final class MetaServer implements AutoCloseable {
                         .filter(server -> ids.contains(server.getId()))
                         .toList(),
                     probes),
-            readers);
-    closeOnShutdown(
-        RpcServer.start(
-            config.listen(),
-            RPC_THREADS,
-            new RequestAuthorizer(keys, config.peers(), heartbeats, readers, dispatcher)));
+            readers,
+            control);
+    RpcServer listener =
+        closeOnShutdown(
+            RpcServer.start(
+                config.listen(),
+                RPC_THREADS,
+                new RequestAuthorizer(keys, config.peers(), heartbeats, control, dispatcher),
+                replies,
+                metrics::recordOverload));
+    listener.reportProgressTo(coordinator::recordProgress);
     jobs.start();
     sessions.start();
     balance.start();
@@ -488,7 +507,12 @@ public final class MetaServer implements AutoCloseable {
         0,
         TimeUnit.SECONDS,
         new ArrayBlockingQueue<>(POOL_QUEUE_MAX),
-        new DefaultThreadFactory(name, true));
+        new DefaultThreadFactory(name, true),
+        (task, pool) -> {
+          throw pool.isShutdown()
+              ? new RejectedExecutionException("the metaserver is stopping")
+              : new QueueFullException(name);
+        });
   }
 
   /**

@@ -46,6 +46,7 @@ import org.jspecify.annotations.Nullable;
  * @param cluster the UUID of this server's cluster; empty until it has joined
  * @param unreachable returns those of the given servers whose Raft port this server cannot reach
  * @param readers the executor for requests that read many rows or files
+ * @param control the executor for status requests, which must not wait for large reads
  */
 record RequestDispatcher(
     Function<RaftGroupId, @Nullable MetadataRaftGroup> groups,
@@ -59,7 +60,8 @@ record RequestDispatcher(
     Supplier<String> cluster,
     ServerMetrics metrics,
     Function<List<Integer>, CompletableFuture<List<Integer>>> unreachable,
-    Executor readers)
+    Executor readers,
+    Executor control)
     implements RpcHandler {
   @Override
   public CompletableFuture<? extends MessageLite> handle(
@@ -123,7 +125,7 @@ record RequestDispatcher(
                           .putAllValues(metrics.values())
                           .addAllUnreachableServers(servers)
                           .build(),
-                  readers);
+                  control);
     };
   }
 

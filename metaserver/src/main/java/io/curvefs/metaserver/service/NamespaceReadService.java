@@ -36,6 +36,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -55,6 +56,9 @@ record NamespaceReadService(
     ScheduledExecutorService timer) {
   /** Maximum number of directory entries per response. */
   static final int ENTRIES_MAX = 4096;
+
+  /** A GET_INODES request for up to this many inodes does not queue behind large reads. */
+  private static final int SMALL_READ_INODES_MAX = 8;
 
   /** Number of chunks returned with an open, enough for a 256 MiB file. */
   private static final int CHUNKS_WITH_OPEN = 4;
@@ -85,15 +89,35 @@ record NamespaceReadService(
     if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {
       return space.handle(group, leadership, request);
     }
-    CompletableFuture<@Nullable Void> barrier = group.raft().readBarrier();
-    return readsManyRows(request)
-        ? barrier.thenComposeAsync(passed -> attempt(group, leadership, request, deadline), readers)
-        : barrier.thenCompose(passed -> attempt(group, leadership, request, deadline));
+    return group
+        .raft()
+        .readBarrier()
+        .thenCompose(passed -> start(group, leadership, request, deadline));
+  }
+
+  /** Performs a small read on this thread, and queues a large one. */
+  private CompletableFuture<ReadReply> start(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
+    if (!readsManyRows(request)) {
+      return attempt(group, leadership, request, deadline);
+    }
+    Deadline latestStart = deadline.latestStart();
+    try {
+      return CompletableFuture.<CompletableFuture<ReadReply>>supplyAsync(
+              () ->
+                  latestStart.hasPassed()
+                      ? RpcErrors.failed(RpcErrors.overloaded())
+                      : attempt(group, leadership, request, deadline),
+              readers)
+          .thenCompose(reply -> reply);
+    } catch (RejectedExecutionException e) {
+      return RpcErrors.failed(e);
+    }
   }
 
   private static boolean readsManyRows(ReadRequest request) {
     return request.hasListDirectory()
-        || request.hasGetInodes()
+        || request.getGetInodes().getIdsCount() > SMALL_READ_INODES_MAX
         || request.hasGetFiles()
         || request.hasGetVersions()
         || request.hasGetContents()
@@ -115,7 +139,7 @@ record NamespaceReadService(
       ReadReply reply = read(group, leadership, request);
       return reply == null
           ? retryLater(
-              group, leadership, deadline, () -> attempt(group, leadership, request, deadline))
+              group, leadership, deadline, () -> start(group, leadership, request, deadline))
           : CompletableFuture.completedFuture(
               ReadLeaseGranter.lease(leadership.leases(), request, readTimestamp, reply));
     } catch (ErrorCodeException e) {

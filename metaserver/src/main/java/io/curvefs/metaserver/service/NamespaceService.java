@@ -11,12 +11,19 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 
 /** Serves client requests to a data group. Never blocks. Thread-safe. */
 public final class NamespaceService {
+  /**
+   * A group with this many pending read barriers admits no read or mutation, and with this many
+   * pending proposals no mutation. Heartbeats and lease polls wait in the same Raft queues.
+   */
+  static final int RAFT_BACKLOG_MAX = 2048;
+
   private final NamespaceReadService reads;
   private final MutationService mutations;
   private final FileLockService locks;
@@ -66,6 +73,9 @@ public final class NamespaceService {
 
   public CompletableFuture<ReadReply> read(
       MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
+    if (group.raft().pendingBarriers() >= RAFT_BACKLOG_MAX) {
+      return RpcErrors.failed(RpcErrors.overloaded());
+    }
     if (request.getGetLocks().hasWanted()) {
       return locks.await(group, request);
     }
@@ -76,6 +86,10 @@ public final class NamespaceService {
 
   public CompletableFuture<MutateReply> mutate(
       MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
+    if (Math.max(group.raft().pendingBarriers(), group.raft().pendingProposals())
+        >= RAFT_BACKLOG_MAX) {
+      return RpcErrors.failed(RpcErrors.overloaded());
+    }
     return request.hasSetLock()
         ? locks.set(group, request, deadline)
         : mutations.handle(group, request, deadline);

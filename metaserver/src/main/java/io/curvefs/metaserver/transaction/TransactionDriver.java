@@ -84,15 +84,17 @@ public record TransactionDriver(
 
   private CompletableFuture<Outcome> attempt(
       int number, Supplier<TransactionAttempt> attempts, Deadline deadline, Executor threads) {
+    Deadline latestStart = deadline.latestStart();
     return CompletableFuture.completedFuture(attempts)
         .thenComposeAsync(
             source -> {
+              if (number == 0 && latestStart.hasPassed()) {
+                return RpcErrors.failed(RpcErrors.overloaded());
+              }
               if (deadline.hasPassed()) { // the client has already retried
                 return RpcErrors.failedWith(
                     ErrorCode.BUSY,
-                    number == 0
-                        ? "the request timed out"
-                        : "concurrent changes to the same directory entries are in progress");
+                    "concurrent changes to the same directory entries are in progress");
               }
               TransactionAttempt transaction = source.get();
               try {

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.SessionId;
+import io.curvefs.runtime.time.ProgressClock;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -56,11 +57,19 @@ class SessionLeasesTest {
   }
 
   @Test
-  void time_in_which_this_process_was_stopped_does_not_count() {
-    assertThat(expiredAfter(9)).isEmpty();
-    assertThat(expiredAfter(60)).isEmpty();
-    assertThat(expiredAfter(9)).isEmpty();
-    assertThat(expiredAfter(3)).containsExactlyInAnyOrder(ONE, OTHER);
+  void time_in_which_the_server_reads_no_requests_does_not_count() {
+    ProgressClock clock = new ProgressClock(nanos::get);
+    SessionLeases starved = new SessionLeases(Duration.ofSeconds(20), clock::nanos, List.of(ONE));
+    for (int second = 1; second <= 60; second++) {
+      nanos.addAndGet(Duration.ofSeconds(1).toNanos());
+      assertThat(starved.expired()).isEmpty();
+    }
+
+    for (int second = 1; second <= 20; second++) {
+      clock.recordProgress();
+      nanos.addAndGet(Duration.ofSeconds(1).toNanos());
+      assertThat(starved.expired()).hasSize(second < 20 ? 0 : 1);
+    }
   }
 
   @Test

@@ -87,6 +87,7 @@ final class MetricHelpTexts {
       curvefs.access.log.dropped Requests that could not be written to the access log.
 
       curvefs.server.requests Latency of requests on this metaserver, from arrival to response.
+      curvefs.server.overload.rejections Requests rejected because of overload, which clients retry.
       curvefs.server.disk.free.bytes Free space on the disk of the data directory.
       curvefs.server.disk.total.bytes Size of the disk of the data directory.
       curvefs.server.lease.polls Completed requests that renew a metadata lease and wait for recalls.

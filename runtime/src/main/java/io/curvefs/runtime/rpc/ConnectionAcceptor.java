@@ -18,7 +18,9 @@ public interface ConnectionAcceptor {
   /** Creates the handler for a new connection. */
   ConnectionHandler accept(InetAddress from, boolean hasTls);
 
-  /** Handles the requests of one connection, which are delivered sequentially. */
+  /**
+   * Handles the requests of one connection, one at a time. Others may overtake reads and mutations.
+   */
   interface ConnectionHandler extends RpcHandler {
     /** Authorizes a request before its body is parsed. */
     void authorize(RpcMethod method) throws ErrorCodeException;

@@ -21,6 +21,15 @@ public record Deadline(long nanoTime) {
     return nanoTime - System.nanoTime() <= 0;
   }
 
+  /**
+   * Returns the time by which a request that is queued now must start: after half of the remaining
+   * time. If only expired requests were dropped, a long queue would start each of the others just
+   * before its deadline, and every reply would be too late.
+   */
+  public Deadline latestStart() {
+    return new Deadline(nanoTime - (nanoTime - System.nanoTime()) / 2);
+  }
+
   /** Returns the remaining time, capped at the given duration. */
   public Duration leftAtMost(Duration max) {
     Duration left = left();

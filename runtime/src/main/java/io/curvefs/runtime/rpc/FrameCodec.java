@@ -9,6 +9,7 @@ import io.netty.channel.ChannelOption;
 import io.netty.channel.ChannelPromise;
 import io.netty.handler.codec.LengthFieldBasedFrameDecoder;
 import io.netty.handler.flush.FlushConsolidationHandler;
+import java.util.function.LongPredicate;
 
 /** Turns bytes into {@link RpcFrame}s and back. One per connection. */
 final class FrameCodec extends ChannelDuplexHandler {
@@ -19,29 +20,41 @@ final class FrameCodec extends ChannelDuplexHandler {
   private static final int FLUSHES_CONSOLIDATED = 256;
 
   private final MethodAuthorizer authorizer;
+  private final LongPredicate isAwaited;
 
-  private FrameCodec(MethodAuthorizer authorizer) {
+  private FrameCodec(MethodAuthorizer authorizer, LongPredicate isAwaited) {
     this.authorizer = authorizer;
+    this.isAwaited = isAwaited;
   }
 
-  static void install(Channel channel) {
-    install(channel, method -> {});
+  /**
+   * Replies whose id is not awaited are dropped unparsed, so that a client that has fallen behind
+   * catches up.
+   */
+  static void installOnClient(Channel channel, LongPredicate isAwaited) {
+    install(channel, new FrameCodec(method -> {}, isAwaited));
   }
 
-  static void install(Channel channel, MethodAuthorizer authorizer) {
+  static void installOnServer(Channel channel, MethodAuthorizer authorizer) {
+    install(channel, new FrameCodec(authorizer, id -> true));
+  }
+
+  private static void install(Channel channel, FrameCodec codec) {
     channel.config().setOption(ChannelOption.TCP_NODELAY, true);
     channel
         .pipeline()
         .addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true))
         .addLast(new LengthFieldBasedFrameDecoder(RpcFrame.BYTES_MAX, 0, 4, 0, 4))
-        .addLast(new FrameCodec(authorizer));
+        .addLast(codec);
   }
 
   @Override
   public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
     ByteBuf in = (ByteBuf) message;
     try {
-      context.fireChannelRead(RpcFrame.decode(in, authorizer));
+      if (isAwaited.test(in.getLong(in.readerIndex()))) {
+        context.fireChannelRead(RpcFrame.decode(in, authorizer));
+      }
     } finally {
       in.release();
     }

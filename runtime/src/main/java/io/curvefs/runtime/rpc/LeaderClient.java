@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.time.Duration;
@@ -16,7 +17,9 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -32,7 +35,10 @@ public final class LeaderClient {
    */
   private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
 
-  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(3, 130);
+
+  /** Multiplies the delay that an overloaded server asks for, as it keeps rejecting a call. */
+  private static final ExponentialBackoff OVERLOAD_FACTOR = new ExponentialBackoff(1, 4);
 
   private final RpcClient rpc;
   private final Function<RaftGroupId, List<HostPort>> members;
@@ -97,6 +103,17 @@ public final class LeaderClient {
         Deadline.in(timeout));
   }
 
+  /** Whether a request is a session heartbeat or a lease poll. */
+  private static boolean isRenewal(MessageLite request) {
+    return (request instanceof CoordinateRequest coordinate && coordinate.hasHeartbeat())
+        || (request instanceof KeepOpenRequest poll && poll.getWaitMillis() > 0);
+  }
+
+  /** Returns up to twice the delay, so that clients that failed together do not retry together. */
+  private static long withJitter(long delay) {
+    return delay + ThreadLocalRandom.current().nextLong(delay);
+  }
+
   private final class RetryingCall<T extends MessageLite> {
     private final RaftGroupId group;
     private final RpcMethod method;
@@ -106,6 +123,13 @@ public final class LeaderClient {
     private final Duration attemptTimeout;
     private final CompletableFuture<T> result;
     private int attempts;
+    private int overloads;
+
+    /**
+     * The server that left the previous attempt unanswered. The next attempt prefers another
+     * member.
+     */
+    private @Nullable HostPort unresponsive;
 
     /** Why the previous attempt failed; null during the first. */
     private @Nullable ErrorCodeException previous;
@@ -128,6 +152,9 @@ public final class LeaderClient {
     }
 
     void attempt() {
+      if (result.isDone()) {
+        return;
+      }
       List<HostPort> known = members.apply(group);
       HostPort leader = leaders.get(group);
       if (leader == null && known.isEmpty()) {
@@ -136,8 +163,8 @@ public final class LeaderClient {
                 ErrorCode.UNREACHABLE, "no server of group " + group + " is known"));
         return;
       }
-      HostPort target = leader != null ? leader : known.get(attempts % known.size());
-      rpc.call(target, method, request, replyType, deadline.leftAtMost(attemptTimeout))
+      HostPort target = leader != null ? leader : nextMember(known);
+      send(target)
           .whenComplete(
               (reply, failure) -> {
                 if (failure == null) {
@@ -149,7 +176,42 @@ public final class LeaderClient {
               });
     }
 
+    private HostPort nextMember(List<HostPort> known) {
+      HostPort next = known.get(attempts % known.size());
+      return next.equals(unresponsive) ? known.get((attempts + 1) % known.size()) : next;
+    }
+
+    /**
+     * Sends one attempt. A renewal is retried as early as any request, in case the leader is dead,
+     * but its late reply still completes the call, in case the leader is only slow.
+     */
+    private CompletableFuture<T> send(HostPort target) {
+      if (!isRenewal(request) || deadline.left().compareTo(attemptTimeout) <= 0) {
+        return rpc.call(target, method, request, replyType, deadline.leftAtMost(attemptTimeout));
+      }
+      CompletableFuture<T> reply =
+          rpc.call(
+              target,
+              method,
+              request,
+              replyType,
+              deadline.leftAtMost(attemptTimeout.multipliedBy(2)));
+      return reply
+          .copy()
+          .orTimeout(attemptTimeout.toMillis(), TimeUnit.MILLISECONDS)
+          .exceptionallyCompose(
+              failure -> {
+                if (!(failure instanceof TimeoutException)) {
+                  return reply;
+                }
+                reply.thenAccept(result::complete);
+                return RpcErrors.failedWith(
+                    ErrorCode.TIMED_OUT, "request to " + target + " timed out");
+              });
+    }
+
     private void failed(HostPort target, Throwable failure) {
+      unresponsive = null;
       if (failure instanceof NotLeaderException notLeader) {
         leaders.remove(group, target);
         Optional<HostPort> hint = notLeader.leader().map(LeaderClient::address);
@@ -170,6 +232,7 @@ public final class LeaderClient {
       } else if (failure instanceof ErrorCodeException refused) {
         switch (refused.errorCode()) {
           case UNREACHABLE, TIMED_OUT -> {
+            unresponsive = refused.errorCode() == ErrorCode.TIMED_OUT ? target : null;
             leaders.remove(group, target);
             retryAfterBackoff(refused);
           }
@@ -183,7 +246,11 @@ public final class LeaderClient {
 
     private void retryAfterBackoff(ErrorCodeException last) {
       attempts++;
-      long pause = BACKOFF_MILLIS.delay(attempts);
+      long pause =
+          withJitter(
+              last.retryAfterMillis() > 0
+                  ? last.retryAfterMillis() * OVERLOAD_FACTOR.delay(overloads++)
+                  : BACKOFF_MILLIS.delay(attempts));
       if (deadline.left().toMillis() <= pause) {
         result.completeExceptionally(withPreviousReason(last));
         return;

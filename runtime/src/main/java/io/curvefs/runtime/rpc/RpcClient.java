@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
  */
 public final class RpcClient implements AutoCloseable {
   private static final int CONNECT_MILLIS_MAX = 2_000;
-  private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(3);
+  private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(4);
 
   private final NioEventLoopGroup threads;
   private final Bootstrap bootstrap;

@@ -67,7 +67,7 @@ final class RpcConnection {
   /**
    * Creates a connection that is not yet established.
    *
-   * @param idleTimeout if nothing is received for this long while a request is unanswered, the
+   * @param idleTimeout if nothing is received for this long after a request has timed out, the
    *     connection is closed, so that the next call replaces a possibly dead connection
    */
   RpcConnection(
@@ -197,8 +197,9 @@ final class RpcConnection {
                 new ChannelInitializer<Channel>() {
                   @Override
                   protected void initChannel(Channel channel) {
-                    FrameCodec.install(channel);
-                    channel.pipeline().addLast(new ReplyHandler());
+                    ReplyHandler replies = new ReplyHandler();
+                    FrameCodec.installOnClient(channel, replies.waiting::containsKey);
+                    channel.pipeline().addLast(replies);
                   }
                 })
             .connect(target);
@@ -321,7 +322,7 @@ final class RpcConnection {
     }
     replies.isSetupComplete = isSetupComplete;
     Deadline deadline = Deadline.in(Duration.ofMillis(frame.timeoutMillis()));
-    replies.waiting.put(frame.id(), new PendingRequest(reply, deadline, System.nanoTime()));
+    replies.waiting.put(frame.id(), new PendingRequest(reply, deadline));
     channel.writeAndFlush(frame);
     if (!channel.isActive()) {
       replies.failAll(); // the connection broke before the reply was registered
@@ -342,13 +343,8 @@ final class RpcConnection {
     }
   }
 
-  /**
-   * A request that awaits its reply.
-   *
-   * @param sent the send time on the monotonic clock
-   */
-  private record PendingRequest(
-      CompletableFuture<MessageLite> reply, Deadline deadline, long sent) {}
+  /** A request that awaits its reply. */
+  private record PendingRequest(CompletableFuture<MessageLite> reply, Deadline deadline) {}
 
   /** Tracks the in-flight requests of one connection and completes them with their replies. */
   private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
@@ -361,8 +357,11 @@ final class RpcConnection {
     /** Whether the server has rejected this connection's token, or its lack of one. */
     volatile boolean isAuthRejected;
 
-    /** When the last reply arrived. */
-    private long lastReplyNanos = System.nanoTime();
+    /** Whether a request has timed out and nothing has been received since. */
+    private boolean isSuspect;
+
+    /** How long that has been so. Counted in sweeps, which excludes pauses of this process. */
+    private long suspectMillis;
 
     /** The fingerprint of the server's key; null unless this connection has authenticated. */
     volatile @Nullable ByteString serverKey;
@@ -377,19 +376,23 @@ final class RpcConnection {
       sweep =
           context
               .executor()
-              .scheduleAtFixedRate(
+              .scheduleWithFixedDelay(
                   () -> failOverdue(context), SWEEP_MILLIS, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     @Override
+    public void channelReadComplete(ChannelHandlerContext context) {
+      isSuspect = false;
+    }
+
+    @Override
     protected void channelRead0(ChannelHandlerContext context, RpcFrame frame) {
-      lastReplyNanos = System.nanoTime();
       PendingRequest pending = waiting.remove(frame.id());
       if (pending == null) {
         return; // the request has already timed out
       }
       if (frame.body() instanceof RefusalMessage refusal) {
-        pending.reply.completeExceptionally(toException(context, refusal));
+        pending.reply.completeExceptionally(RpcErrors.wrap(toException(context, refusal)));
       } else {
         pending.reply.complete(frame.body());
       }
@@ -431,12 +434,12 @@ final class RpcConnection {
     }
 
     private void failOverdue(ChannelHandlerContext context) {
-      boolean silent = false;
+      suspectMillis = isSuspect ? suspectMillis + SWEEP_MILLIS : 0;
+      boolean silent = suspectMillis >= idleTimeout.toMillis();
       for (Map.Entry<Long, PendingRequest> each : waiting.entrySet()) {
         PendingRequest pending = each.getValue();
         if (pending.deadline.hasPassed()) {
-          long now = System.nanoTime();
-          silent |= Math.min(now - pending.sent, now - lastReplyNanos) > idleTimeout.toNanos();
+          isSuspect = true;
           fail(each.getKey(), "request to " + address + " timed out");
         }
       }

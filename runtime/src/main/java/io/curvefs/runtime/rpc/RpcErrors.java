@@ -11,7 +11,21 @@ import java.util.concurrent.RejectedExecutionException;
 
 /** Converts errors between their wire form, exceptions and failed futures. */
 public final class RpcErrors {
+  private static final int RETRY_AFTER_MILLIS = 250;
+
+  /** The full queue of a thread pool holds seconds of work. */
+  private static final int QUEUE_FULL_RETRY_AFTER_MILLIS = 1000;
+
   private RpcErrors() {}
+
+  /** Returns the error for a request that this server has no capacity to start. */
+  public static ErrorCodeException overloaded() {
+    return overloaded(RETRY_AFTER_MILLIS);
+  }
+
+  private static ErrorCodeException overloaded(int retryAfterMillis) {
+    return new ErrorCodeException(ErrorCode.BUSY, "the metaserver is overloaded", retryAfterMillis);
+  }
 
   /**
    * Converts a failure to its wire form. Expected errors keep their code; any other failure becomes
@@ -28,16 +42,23 @@ public final class RpcErrors {
       return message.build();
     }
     if (cause instanceof ErrorCodeException refused) {
-      return message(refused.errorCode(), String.valueOf(refused.getMessage()));
+      return message(refused.errorCode(), String.valueOf(refused.getMessage()))
+          .setRetryAfterMillis(refused.retryAfterMillis())
+          .build();
     }
     if (cause instanceof RejectedExecutionException) {
-      return message(ErrorCode.BUSY, "the metaserver is overloaded");
+      return toMessage(
+          overloaded(
+              cause instanceof QueueFullException
+                  ? QUEUE_FULL_RETRY_AFTER_MILLIS
+                  : RETRY_AFTER_MILLIS));
     }
-    return message(ErrorCode.INTERNAL, "internal error: the metaserver's log has the cause");
+    return message(ErrorCode.INTERNAL, "internal error: the metaserver's log has the cause")
+        .build();
   }
 
-  private static RefusalMessage message(ErrorCode refusal, String detail) {
-    return RefusalMessage.newBuilder().setCode(refusal.code()).setDetail(detail).build();
+  private static RefusalMessage.Builder message(ErrorCode refusal, String detail) {
+    return RefusalMessage.newBuilder().setCode(refusal.code()).setDetail(detail);
   }
 
   static Exception toException(RefusalMessage message) {
@@ -45,7 +66,7 @@ public final class RpcErrors {
     if (refusal == ErrorCode.NOT_LEADER) {
       return new NotLeaderException(message.hasLeader() ? message.getLeader() : null);
     }
-    return new ErrorCodeException(refusal, message.getDetail());
+    return new ErrorCodeException(refusal, message.getDetail(), message.getRetryAfterMillis());
   }
 
   /**
@@ -54,7 +75,12 @@ public final class RpcErrors {
    * stack trace costs more than most requests.
    */
   public static <T> CompletableFuture<T> failed(Throwable failure) {
-    return CompletableFuture.failedFuture(new StacklessCompletionException(failure));
+    return CompletableFuture.failedFuture(wrap(failure));
+  }
+
+  /** Wraps a failure as {@link #failed} does. */
+  static CompletionException wrap(Throwable failure) {
+    return new StacklessCompletionException(failure);
   }
 
   public static <T> CompletableFuture<T> failedWith(ErrorCode refusal, String detail) {

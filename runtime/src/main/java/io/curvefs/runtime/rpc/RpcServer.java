@@ -2,6 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.RefusalMessage;
 import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
@@ -9,25 +10,46 @@ import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.SimpleChannelInboundHandler;
+import io.netty.channel.WriteBufferWaterMark;
 import io.netty.channel.nio.NioEventLoopGroup;
 import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import io.netty.util.concurrent.EventExecutor;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import javax.net.ssl.SSLException;
 import jdk.net.ExtendedSocketOptions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Listens for requests and dispatches them through its {@link ConnectionAcceptor}. Thread-safe. */
+/**
+ * Listens for requests and dispatches them through its {@link ConnectionAcceptor}. Reads and
+ * mutations pass through a {@link RequestQueue}, and are rejected under overload. All other
+ * requests keep sessions and leases alive, finish admitted work or come from an operator, and start
+ * at once. Thread-safe.
+ */
 public final class RpcServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
+  private static final int PROGRESS_CHECK_MILLIS = 250;
+
+  /** A connection with this many bytes of unsent replies has its reads and mutations rejected. */
+  private static final WriteBufferWaterMark UNSENT_BYTES =
+      new WriteBufferWaterMark(2 << 20, 4 << 20);
+
+  /**
+   * A connection with this many more is no longer read. That is the last resort, because heartbeats
+   * then wait in the socket, and requests expire there unnoticed.
+   */
+  private static final int UNSENT_BYTES_MAX = 64 << 20;
 
   private final NioEventLoopGroup acceptor;
   private final NioEventLoopGroup workers;
@@ -46,16 +68,33 @@ public final class RpcServer implements AutoCloseable {
    */
   public static RpcServer start(
       HostPort address, int threads, ConnectionAcceptor connectionAcceptor) throws IOException {
+    return start(address, threads, connectionAcceptor, new ReplyBacklog(threads), () -> {});
+  }
+
+  /**
+   * Starts listening.
+   *
+   * @param onOverload called for each request that is rejected because of overload; must not block
+   */
+  public static RpcServer start(
+      HostPort address,
+      int threads,
+      ConnectionAcceptor connectionAcceptor,
+      ReplyBacklog backlog,
+      Runnable onOverload)
+      throws IOException {
     NioEventLoopGroup acceptor =
         new NioEventLoopGroup(1, new DefaultThreadFactory("rpc-accept", true));
     NioEventLoopGroup workers =
         new NioEventLoopGroup(threads, new DefaultThreadFactory("rpc-server", true));
+    Map<EventExecutor, RequestQueue> queues = new ConcurrentHashMap<>();
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(acceptor, workers)
             .channel(NioServerSocketChannel.class)
             .option(ChannelOption.SO_BACKLOG, BACKLOG)
             .option(ChannelOption.SO_REUSEADDR, true)
+            .childOption(ChannelOption.WRITE_BUFFER_WATER_MARK, UNSENT_BYTES)
             // A host that loses power sends no FIN, so its connection would stay forever. After one
             // idle minute, the kernel sends six probes within a minute; see tcp(7).
             .childOption(ChannelOption.SO_KEEPALIVE, true)
@@ -68,7 +107,11 @@ public final class RpcServer implements AutoCloseable {
                   protected void initChannel(Channel channel) {
                     InetAddress from = ((InetSocketAddress) channel.remoteAddress()).getAddress();
                     RequestDispatcher requests =
-                        new RequestDispatcher(connectionAcceptor.accept(from, false));
+                        new RequestDispatcher(
+                            connectionAcceptor.accept(from, false),
+                            queues.computeIfAbsent(channel.eventLoop(), RequestQueue::new),
+                            backlog,
+                            onOverload);
                     channel
                         .pipeline()
                         .addLast(
@@ -76,7 +119,8 @@ public final class RpcServer implements AutoCloseable {
                                 connectionAcceptor::tls,
                                 hasTls ->
                                     requests.handler = connectionAcceptor.accept(from, hasTls)));
-                    FrameCodec.install(channel, method -> requests.handler.authorize(method));
+                    FrameCodec.installOnServer(
+                        channel, method -> requests.handler.authorize(method));
                     channel.pipeline().addLast(requests);
                   }
                 });
@@ -95,6 +139,19 @@ public final class RpcServer implements AutoCloseable {
     }
   }
 
+  /** Calls the listener several times a second, but only while every I/O thread is responsive. */
+  public void reportProgressTo(Runnable listener) {
+    AtomicInteger pending = new AtomicInteger(workers.executorCount());
+    Runnable check =
+        () -> {
+          if (pending.decrementAndGet() == 0) {
+            listener.run();
+            reportProgressTo(listener);
+          }
+        };
+    workers.forEach(thread -> thread.schedule(check, PROGRESS_CHECK_MILLIS, TimeUnit.MILLISECONDS));
+  }
+
   public int port() {
     return ((InetSocketAddress) listening.localAddress()).getPort();
   }
@@ -108,19 +165,59 @@ public final class RpcServer implements AutoCloseable {
 
   /** Dispatches the requests of one connection. */
   private static final class RequestDispatcher extends SimpleChannelInboundHandler<RpcFrame> {
+    private final RequestQueue queue;
+    private final ReplyBacklog backlog;
+    private final Runnable onOverload;
     private ConnectionHandler handler;
 
-    RequestDispatcher(ConnectionHandler handler) {
+    RequestDispatcher(
+        ConnectionHandler handler, RequestQueue queue, ReplyBacklog backlog, Runnable onOverload) {
       this.handler = handler;
+      this.queue = queue;
+      this.backlog = backlog;
+      this.onOverload = onOverload;
+    }
+
+    @Override
+    public void channelWritabilityChanged(ChannelHandlerContext context) {
+      if (context.channel().isWritable()) {
+        context.channel().config().setAutoRead(true);
+      }
     }
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, RpcFrame request) {
+      if (context.channel().bytesBeforeWritable() > UNSENT_BYTES_MAX) {
+        context.channel().config().setAutoRead(false);
+      }
       if (request.kind() == RpcFrame.Kind.REFUSAL) { // rejected by authorization during decoding
         context.writeAndFlush(request);
         return;
       }
       Deadline deadline = Deadline.in(Duration.ofMillis(request.timeoutMillis()));
+      if (request.method() == RpcMethod.READ || request.method() == RpcMethod.MUTATE) {
+        enqueue(context, request, deadline);
+      } else {
+        dispatch(context, request, deadline);
+      }
+    }
+
+    private void enqueue(ChannelHandlerContext context, RpcFrame request, Deadline deadline) {
+      Deadline latestStart = deadline.latestStart();
+      Runnable start =
+          () -> {
+            if (!latestStart.hasPassed() && context.channel().isWritable()) {
+              dispatch(context, request, deadline);
+            } else if (context.channel().isActive()) {
+              sendError(context, request, RpcErrors.overloaded());
+            }
+          };
+      if (!queue.offer(start)) {
+        sendError(context, request, RpcErrors.overloaded());
+      }
+    }
+
+    private void dispatch(ChannelHandlerContext context, RpcFrame request, Deadline deadline) {
       CompletableFuture<? extends MessageLite> handled;
       try {
         handled = handler.handle(request.method(), request.body(), deadline);
@@ -130,24 +227,32 @@ public final class RpcServer implements AutoCloseable {
       handled.whenComplete((reply, failure) -> sendReply(context, request, reply, failure));
     }
 
-    private static void sendReply(
+    private void sendReply(
         ChannelHandlerContext context, RpcFrame request, MessageLite reply, Throwable failure) {
-      if (failure == null) {
-        context.writeAndFlush(
-            new RpcFrame(request.id(), RpcFrame.Kind.REPLY, request.method(), 0, reply));
+      if (failure != null) {
+        sendError(context, request, RpcErrors.unwrap(failure));
         return;
       }
-      Throwable cause = RpcErrors.unwrap(failure);
-      if (!(cause instanceof ErrorCodeException) && !(cause instanceof NotLeaderException)) {
+      int bytes = reply.getSerializedSize();
+      context.writeAndFlush(
+          new RpcFrame(request.id(), RpcFrame.Kind.REPLY, request.method(), 0, reply));
+      if (bytes >= ReplyBacklog.REPLY_BYTES_MIN) {
+        backlog.add(bytes);
+        // The write is a task, which queues the flush as another. This runs after both.
+        EventExecutor thread = context.executor();
+        thread.execute(() -> thread.execute(() -> backlog.remove(bytes)));
+      }
+    }
+
+    private void sendError(ChannelHandlerContext context, RpcFrame request, Throwable cause) {
+      RefusalMessage error = RpcErrors.toMessage(cause);
+      if (error.getRetryAfterMillis() > 0) {
+        onOverload.run();
+      } else if (!(cause instanceof ErrorCodeException) && !(cause instanceof NotLeaderException)) {
         log.error("{} failed", request.method(), cause);
       }
       context.writeAndFlush(
-          new RpcFrame(
-              request.id(),
-              RpcFrame.Kind.REFUSAL,
-              request.method(),
-              0,
-              RpcErrors.toMessage(cause)));
+          new RpcFrame(request.id(), RpcFrame.Kind.REFUSAL, request.method(), 0, error));
     }
 
     @Override

@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -33,7 +34,7 @@ import org.junit.jupiter.api.Timeout;
 
 @Timeout(120)
 class RpcTest {
-  private static final Duration LONG = Duration.ofSeconds(10);
+  private static final Duration LONG = Duration.ofSeconds(100);
 
   private final AtomicReference<RpcHandler> handler = new AtomicReference<>();
   private RpcServer server;
@@ -109,29 +110,32 @@ class RpcTest {
 
   @Test
   void a_last_attempt_that_times_out_does_not_hide_why_the_call_was_retried() {
-    AtomicReference<RpcHandler> next =
-        new AtomicReference<>(
-            failing(new ErrorCodeException(ErrorCode.BUSY, "the disk is missing")));
-    handler.set(
-        (m, r, d) ->
-            next.getAndSet((method, request, deadline) -> new CompletableFuture<>())
-                .handle(m, r, d));
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
     try {
       LeaderClient leaders = new LeaderClient(client, group -> List.of(address), timer);
-      RpcHandler busy = next.get();
-      assertThat(refusalOf(hello(LONG)))
-          .as("on a connection that is now open")
-          .isEqualTo(ErrorCode.BUSY);
-      next.set(busy);
-
-      CompletableFuture<HelloReply> call =
-          leaders.call(
-              RaftGroupId.COORDINATOR,
-              RpcMethod.HELLO,
-              HelloRequest.getDefaultInstance(),
-              HelloReply.class,
-              Deadline.in(Duration.ofSeconds(3)));
+      CompletableFuture<HelloReply> call;
+      AtomicInteger attempts;
+      long millis = 100;
+      do { // with longer deadlines, until one leaves time for a second attempt
+        millis *= 2;
+        AtomicInteger seen = new AtomicInteger();
+        HelloRequest request = HelloRequest.newBuilder().setClusterUuid("round " + millis).build();
+        handler.set(
+            (m, r, d) ->
+                r.equals(request) && seen.incrementAndGet() == 1
+                    ? RpcErrors.failedWith(ErrorCode.BUSY, "the disk is missing")
+                    : new CompletableFuture<>());
+        call =
+            leaders.call(
+                RaftGroupId.COORDINATOR,
+                RpcMethod.HELLO,
+                request,
+                HelloReply.class,
+                Deadline.in(Duration.ofMillis(millis)),
+                LONG);
+        refusalOf(call);
+        attempts = seen;
+      } while (attempts.get() < 2);
 
       assertThat(refusalOf(call)).isEqualTo(ErrorCode.TIMED_OUT);
       assertThatThrownBy(call::join).hasMessageContainingAll("timed out", "the disk is missing");
@@ -147,9 +151,11 @@ class RpcTest {
       client.close();
       client = new RpcClient(1, ClientCredentials.none(), Duration.ofMillis(100));
       for (int connections = 0; connections < 2; connections++) {
-        CompletableFuture<HelloReply> call = hello(Duration.ofMillis(300));
+        CompletableFuture<HelloReply> call = hello(LONG);
         try (Socket accepted = silent.accept()) {
-          assertThat(refusalOf(call)).isEqualTo(ErrorCode.TIMED_OUT);
+          accepted.getInputStream().skipNBytes(1); // the client has seen the connection succeed
+          assertThat(refusalOf(hello(Duration.ofMillis(1)))).isEqualTo(ErrorCode.TIMED_OUT);
+          assertThatThrownBy(call::join).hasMessageContaining("was lost");
           accepted.setSoTimeout(60_000);
           assertThat(accepted.getInputStream().readAllBytes()).as("ends").isNotEmpty();
         }
