@@ -79,18 +79,22 @@ find_tmp() {
 # cgroup_directories CONTROLLER ROOT : prints this process's cgroup and its ancestors, for cgroup v1 and v2. A container may
 # see only some of them.
 cgroup_directories() {
-  local controllers path top
+  local controllers path pattern root top below
   while IFS=: read -r _ controllers path; do
     case ,$controllers, in
-      ,,) top=$2/sys/fs/cgroup ;;
-      *,"$1",*) top=$2/sys/fs/cgroup/$1 ;;
+      ,,) pattern=' - cgroup2 ' ;;
+      *,"$1",*) pattern=" - cgroup .*,$1(,|\$)" ;;
       *) continue ;;
     esac
-    while [[ $path == /?* ]]; do
-      echo "$top$path"
-      path=${path%/*}
-    done
-    echo "$top"
+    while read -r _ _ _ root top _; do
+      [[ $path/ == "${root%/}"/* ]] || continue
+      below=${path#"${root%/}"}
+      while [[ $below == /?* ]]; do
+        echo "$2$top$below"
+        below=${below%/*}
+      done
+      echo "$2$top"
+    done < <(grep -aE "$pattern" "$2/proc/self/mountinfo" | sed 's/\\134/\\/g') # systemd's names have backslashes
   done 2> /dev/null < "$2/proc/self/cgroup"
 }
 
@@ -115,18 +119,23 @@ usable_cores() {
   echo "$cores"
 }
 
-# usable_memory_mib [ROOT] : prints the host's memory or the cgroup's limit, whichever is less.
+# usable_memory_mib [ROOT] : prints the host's memory or the lowest limit of the cgroup and its ancestors, whichever is less.
 usable_memory_mib() {
-  local mib directory limit
-  mib=$(awk '/^MemTotal/ { print int($2 / 1024) }' "${1:-}/proc/meminfo")
+  local directory files=("${1:-}/proc/meminfo")
   while read -r directory; do
-    limit=
-    { read -r limit < "$directory/memory.max" || read -r limit < "$directory/memory.limit_in_bytes" || true; } 2> /dev/null
-    if [[ $limit =~ ^[1-9][0-9]{0,17}$ ]] && ((limit >> 20 < mib)); then
-      mib=$((limit >> 20))
-    fi
+    files+=("$directory"/memory.{max,high,limit_in_bytes,stat}) # in v1, memory.stat also covers ancestors that are hidden
   done < <(cgroup_directories memory "${1:-}")
-  echo "$mib"
+  { cat "${files[@]}" 2> /dev/null || true; } | awk '
+    /^MemTotal/ { bytes = $2 * 1024 }
+    /^(hierarchical_memory_limit )?[1-9][0-9]*$/ && $NF + 0 < bytes { bytes = $NF + 0 }
+    END { print int(bytes / 1048576) }'
+}
+
+# lower_oom_score [ROOT] : makes the OOM killer prefer other processes, unless one of ours takes nearly all memory. Keeps a score
+# that was set by an admin or the kubelet. Has no effect without CAP_SYS_RESOURCE.
+lower_oom_score() {
+  local score file=${1:-}/proc/self/oom_score_adj
+  { read -r score < "$file" && [ "$score" = 0 ] && echo -900 > "$file"; } 2> /dev/null || true
 }
 
 # Whether the user has selected a garbage collector; the JVM refuses to start with two.

@@ -1,7 +1,6 @@
 package io.curvefs.cli.export;
 
-import com.sun.management.OperatingSystemMXBean;
-import java.lang.management.ManagementFactory;
+import io.curvefs.runtime.metrics.UsableMemory;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -35,9 +34,7 @@ final class PartBufferPool {
 
   /** Returns a share of the host's memory, or of the limit of this process's cgroup. */
   static long defaultBudgetBytes() {
-    return ManagementFactory.getOperatingSystemMXBean() instanceof OperatingSystemMXBean system
-        ? system.getTotalMemorySize() / HOST_MEMORY_DIVISOR
-        : BUDGET_BYTES_MAX;
+    return UsableMemory.bytes() / HOST_MEMORY_DIVISOR;
   }
 
   /** Waits for buffers that have exactly this many bytes remaining. */

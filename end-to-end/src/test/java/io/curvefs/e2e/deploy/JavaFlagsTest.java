@@ -64,6 +64,37 @@ class JavaFlagsTest {
         .contains("-Dcurvefs.known_files=1048576", "-Dcurvefs.cache_files_max=1000000");
   }
 
+  @Test
+  void the_heap_and_the_default_caches_fit_the_memory_limit() {
+    assertThat(mount(cores(2), "memory_limit=512M,cache_size=1T"))
+        .contains(
+            "-Xmx192m",
+            "-Xms192m",
+            "-Xmn32m",
+            "-Dcurvefs.known_files=83886",
+            "-Dcurvefs.cache_files_max=55924");
+    assertThat(mount("", "memory_limit=1073741824,known_files=1000")).contains("-Xmx384m");
+    assertThat(mount("", "memory_limit=1GiB,known_files=6500000")).contains("-Xmx1721m");
+  }
+
+  @Test
+  void mounts_and_exports_are_told_the_usable_memory() {
+    assertThat(number(mount("", "ro"), "-Dcurvefs.memory_mib="))
+        .isPositive()
+        .isEqualTo(number(flags("", Checkout.CURVEFS, "export"), "-Dcurvefs.memory_mib="));
+  }
+
+  @Test
+  void the_oom_score_is_lowered_unless_it_was_set(@TempDir Path root) throws IOException {
+    Path score = Files.createDirectories(root.resolve("proc/self")).resolve("oom_score_adj");
+    Path library = Checkout.HOME.resolve("libexec/java-env.sh");
+    for (String before : List.of("0", "-997", "500")) {
+      Files.writeString(score, before + "\n");
+      Shell.run("bash", "-euc", ". \"$0\"; lower_oom_score \"$1\"", library, root).ok();
+      assertThat(score).hasContent(before.equals("0") ? "-900" : before);
+    }
+  }
+
   private static List<String> metaserver(int cores, String ofUser) {
     return flags(cores(cores) + ofUser, Checkout.CURVEFS, "metaserver");
   }
@@ -132,6 +163,8 @@ class JavaFlagsTest {
                 root,
                 "proc/self/cgroup",
                 "0::/pod/mount",
+                "proc/self/mountinfo",
+                "2 1 0:2 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw",
                 "sys/fs/cgroup/pod/mount/cpu.max",
                 "max 100000",
                 "sys/fs/cgroup/pod/mount/memory.max",
@@ -151,6 +184,9 @@ class JavaFlagsTest {
                 root,
                 "proc/self/cgroup",
                 "4:memory:/docker/a\n2:cpu,cpuacct:/docker/a",
+                "proc/self/mountinfo",
+                "2 1 0:2 /docker/a /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu,cpuacct\n"
+                    + "3 1 0:3 /docker/a /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory",
                 "sys/fs/cgroup/cpu/cpu.cfs_quota_us",
                 "-1",
                 "sys/fs/cgroup/cpu/cpu.cfs_period_us",
@@ -166,6 +202,25 @@ class JavaFlagsTest {
                 "sys/fs/cgroup/memory/memory.limit_in_bytes",
                 "4294967296"))
         .isEqualTo("2 4096");
+    String hiddenParent = "rss 4096\nhierarchical_memory_limit 2147483648";
+    assertThat(usable(root, "sys/fs/cgroup/memory/memory.stat", hiddenParent)).isEqualTo("2 2048");
+  }
+
+  @Test
+  void cgroups_are_found_wherever_they_are_mounted(@TempDir Path root) throws IOException {
+    assertThat(
+            usable(
+                root,
+                "proc/self/cgroup",
+                "0::/a\\x2db/job/task",
+                "proc/self/mountinfo",
+                "2 1 0:2 /a\\134x2db /ours rw shared:1 - cgroup2 none rw\n"
+                    + "3 1 0:2 /a /other rw - cgroup2 none rw",
+                "ours/job/memory.high",
+                "1073741824",
+                "other/memory.max",
+                "1048576"))
+        .isEqualTo("128 1024");
   }
 
   @Test

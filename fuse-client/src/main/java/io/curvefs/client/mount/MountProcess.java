@@ -1,7 +1,6 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
-import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
@@ -35,13 +34,13 @@ import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
+import io.curvefs.runtime.metrics.UsableMemory;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
-import java.lang.management.ManagementFactory;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
@@ -123,7 +122,9 @@ public final class MountProcess implements AutoCloseable {
     this.mountPoint =
         inherited == null ? MountPointOperations.prepare(mountPoint) : inherited.entry().point();
     requireOutside(this.mountPoint, options);
-    warn(listener, OptionWarnings.of(options, Runtime.getRuntime().maxMemory(), memoryBytes()));
+    long heapBytes = Runtime.getRuntime().maxMemory();
+    long memoryBytes = UsableMemory.bytes();
+    warn(listener, OptionWarnings.of(options, heapBytes, memoryBytes));
     ProcessLabels.registerMount(registry, spec.fileSystem(), this.mountPoint.toString());
     boolean mounted = false;
     try {
@@ -156,7 +157,8 @@ public final class MountProcess implements AutoCloseable {
         warn(listener, List.of(OLDER_SERVERS));
       }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
-      MemoryBudget budget = MemoryBudget.of(options, memoryBytes(), fileSystem.hasVolumeStorage());
+      MemoryBudget budget =
+          MemoryBudget.of(options, heapBytes, memoryBytes, fileSystem.hasVolumeStorage());
       PagePool pool = opened(new MmapPageMemory(budget.totalBytes())).pool();
       DirtyMemoryLimiter writeBuffer =
           new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
@@ -330,13 +332,6 @@ public final class MountProcess implements AutoCloseable {
       log.warn(line);
       listener.warning(line);
     }
-  }
-
-  /** Returns the memory of the host, or the limit of this process's cgroup. */
-  private static long memoryBytes() {
-    return ManagementFactory.getOperatingSystemMXBean() instanceof OperatingSystemMXBean system
-        ? system.getTotalMemorySize()
-        : Long.MAX_VALUE;
   }
 
   /**

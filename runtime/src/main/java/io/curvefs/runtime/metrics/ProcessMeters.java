@@ -8,13 +8,16 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.lang.management.MemoryMXBean;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** Meters for this process's resource usage; see proc(5). */
 public final class ProcessMeters {
-  private static final Path STATM = Path.of("/proc/self/statm");
-  private static final long PAGE_BYTES = 4096;
+  private static final Path STATUS = Path.of("/proc/self/status");
+  private static final Pattern RESIDENT = Pattern.compile("(?m)^VmRSS:\\s*(\\d+) kB");
 
   private ProcessMeters() {}
 
@@ -27,16 +30,17 @@ public final class ProcessMeters {
         .register(registry);
     double started = ManagementFactory.getRuntimeMXBean().getStartTime() / 1e3;
     Gauge.builder("process.start.time.seconds", () -> started).register(registry);
-    Gauge.builder("process.resident.memory.bytes", ProcessMeters::residentBytes).register(registry);
+    Gauge.builder("process.resident.memory.bytes", () -> residentBytes(STATUS)).register(registry);
     Gauge.builder("process.heap.bytes", memory, bean -> bean.getHeapMemoryUsage().getUsed())
         .register(registry);
     Gauge.builder("process.open.fds", system, ProcessMeters::openFiles).register(registry);
   }
 
   /** Returns NaN if /proc is unavailable. */
-  private static double residentBytes() {
+  static double residentBytes(Path status) {
     try {
-      return Long.parseLong(Files.readString(STATM).split(" ")[1]) * PAGE_BYTES;
+      Matcher line = RESIDENT.matcher(Files.readString(status, StandardCharsets.ISO_8859_1));
+      return line.find() ? Double.parseDouble(line.group(1)) * 1024 : Double.NaN;
     } catch (IOException e) {
       return Double.NaN;
     }

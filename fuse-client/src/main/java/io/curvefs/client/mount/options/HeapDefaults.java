@@ -20,6 +20,6 @@ final class HeapDefaults {
 
   static String cacheFiles(long cacheBytes) {
     int max = Integer.getInteger("curvefs.cache_files_max", CACHE_FILES_MAX);
-    return Long.toString(Math.max(CACHE_FILES_MIN, Math.min(max, cacheBytes / BLOCK_BYTES)));
+    return Long.toString(Math.min(max, Math.max(CACHE_FILES_MIN, cacheBytes / BLOCK_BYTES)));
   }
 }

@@ -16,6 +16,11 @@ public record MemoryBudget(
   /** The default budget is the memory of the host or container divided by this number. */
   private static final int HOST_PART = 8;
 
+  /** The JVM's code, classes, threads and collector take this much, plus a part of the limit. */
+  private static final long NATIVE_BYTES = 160L << 20;
+
+  private static final int NATIVE_PART = 16;
+
   private static final long SHARE_MIN = 16L << 20;
   private static final long TRANSFER_MIN = 32L << 20;
 
@@ -28,14 +33,28 @@ public record MemoryBudget(
   private static final long VOLUME_STREAM = 32L << 20;
 
   /**
-   * Derives the budget from the mount options.
+   * Derives the budget from the mount options. Defaults fit into what the heap leaves of the memory
+   * and of {@code memory_limit}; explicit sizes are kept.
    *
+   * @param heapBytes the limit of the Java heap
    * @param hostBytes the memory of the host, or the cgroup limit
    */
-  public static MemoryBudget of(MountOptions options, long hostBytes, boolean onVolumes) {
-    boolean isGiven = options.memoryBudgetBytes() != MountOptions.AUTO;
-    long budget = given(options.memoryBudgetBytes(), onVolumes ? 0 : hostBytes / HOST_PART);
-    long least = isGiven ? SHARE_MIN : SMALL_SHARE;
+  public static MemoryBudget of(
+      MountOptions options, long heapBytes, long hostBytes, boolean onVolumes) {
+    if (options.memoryBudgetBytes() != MountOptions.AUTO) {
+      return divide(options, options.memoryBudgetBytes(), SHARE_MIN, onVolumes);
+    }
+    long limit = Math.min(hostBytes, options.memoryLimitBytes());
+    long room =
+        Math.max(
+            MountOptionCatalog.MEMORY_BUDGET.minimumValue(),
+            limit - heapBytes - NATIVE_BYTES - limit / NATIVE_PART);
+    long budget = onVolumes ? 0 : Math.min(room, hostBytes / HOST_PART);
+    return divide(options, budget, Math.min(SMALL_SHARE, room / 4), onVolumes);
+  }
+
+  private static MemoryBudget divide(
+      MountOptions options, long budget, long least, boolean onVolumes) {
     long write = given(options.writeBufferBytes(), Math.max(least, budget / 4));
     long read = given(options.memoryCacheBytes(), Math.max(least, budget / 2));
     long transfer = Math.max(TRANSFER_MIN, Math.min(budget / 4, read / 3));

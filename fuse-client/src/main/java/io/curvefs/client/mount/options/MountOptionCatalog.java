@@ -100,6 +100,14 @@ final class MountOptionCatalog {
           "passthrough",
           "FUSE passthrough: the kernel reads fully cached files directly from the disk"
               + " cache, without verifying checksums; requires ro, root and Linux 6.9 or later");
+  static final MountOptionDefinition<Long> MEMORY_LIMIT =
+      CACHES.add(
+          "memory_limit",
+          OptionSyntax.SIZE,
+          "none",
+          "memory of the whole mount process; lowers the defaults of the heap,"
+              + " memory_budget, known_files and cache_files to fit",
+          "512M");
   static final MountOptionDefinition<Long> MEMORY_BUDGET =
       CACHES.add(
           "memory_budget",

@@ -70,11 +70,8 @@ public record MountOptions(
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
     isOn(MountOptionCatalog.NO_RESTART, given); // rejects a value
-    if (isTooSmall(memoryBudgetBytes, MountOptionCatalog.MEMORY_BUDGET)) {
-      throw new IllegalArgumentException(
-          "option memory_budget must be at least "
-              + MountOptionCatalog.MEMORY_BUDGET.minimumText());
-    }
+    requireMinimum(MountOptionCatalog.MEMORY_LIMIT, given);
+    requireMinimum(MountOptionCatalog.MEMORY_BUDGET, given);
     if (isTooSmall(writeBufferBytes, MountOptionCatalog.WRITE_BUFFER)
         || isTooSmall(memoryCacheBytes, MountOptionCatalog.MEMORY_CACHE)) {
       throw new IllegalArgumentException(
@@ -186,6 +183,20 @@ public record MountOptions(
   /** Whether the kernel is to allow id-mapped mounts. */
   public boolean idmap() {
     return isOn(MountOptionCatalog.IDMAP, given);
+  }
+
+  /** Returns the limit for the whole process, or {@link Long#MAX_VALUE} if there is none. */
+  long memoryLimitBytes() {
+    long bytes = sizeOrAuto(MountOptionCatalog.MEMORY_LIMIT, given);
+    return bytes == AUTO ? Long.MAX_VALUE : bytes;
+  }
+
+  private static void requireMinimum(
+      MountOptionDefinition<Long> option, Map<String, String> given) {
+    if (isTooSmall(sizeOrAuto(option, given), option)) {
+      throw new IllegalArgumentException(
+          "option " + option.name() + " must be at least " + option.minimumText());
+    }
   }
 
   private static long sizeOrAuto(MountOptionDefinition<Long> option, Map<String, String> given) {

@@ -78,15 +78,18 @@ public final class OptionWarnings {
                   ByteSize.text(inFiles),
                   disk.bytesMax() / BLOCK_BYTES_MAX));
     }
-    MemoryBudget budget = MemoryBudget.of(options, memoryBytes, false);
+    MemoryBudget budget = MemoryBudget.of(options, heapBytes, memoryBytes, false);
+    long limit = Math.min(memoryBytes, options.memoryLimitBytes());
     long buffers = budget.totalBytes() - budget.transferBytes();
-    if (MEMORY.stream().anyMatch(option -> option.isSetIn(given))
-        && heapBytes + buffers > memoryBytes) {
+    if (MEMORY.stream().anyMatch(option -> option.isSetIn(given)) && heapBytes + buffers > limit) {
       warnings.add(
           ("memory_cache and write_buffer (%s) plus the heap for known_files and cache_files"
-                  + " (%s) exceed the available memory, %s: the mount may be killed when it uses them")
+                  + " (%s) exceed %s, %s: the mount may be killed when it uses them")
               .formatted(
-                  ByteSize.text(buffers), ByteSize.text(heapBytes), ByteSize.text(memoryBytes)));
+                  ByteSize.text(buffers),
+                  ByteSize.text(heapBytes),
+                  limit < memoryBytes ? "memory_limit" : "the available memory",
+                  ByteSize.text(limit)));
     }
     if (!options.writeback().enabled()) {
       addIneffective(warnings, given, WRITEBACK_ONLY, "without option writeback");

@@ -10,7 +10,8 @@ class MemoryBudgetTest {
   private static final long GIB = 1 << 30;
 
   private static MemoryBudget budget(String options, long hostBytes) {
-    return MemoryBudget.of(MountOptions.parse(options, true, Path.of("/root")), hostBytes, false);
+    return MemoryBudget.of(
+        MountOptions.parse(options, true, Path.of("/root")), 384 * MIB, hostBytes, false);
   }
 
   @Test
@@ -18,6 +19,34 @@ class MemoryBudgetTest {
     assertThat(budget("", 1024 * GIB).totalBytes()).isBetween(112 * GIB, 128 * GIB);
     assertThat(budget("", 1024 * GIB).streamBytes()).isGreaterThan(32 * GIB);
     assertThat(budget("", GIB).totalBytes()).isEqualTo(224 * MIB);
+  }
+
+  @Test
+  void the_default_fits_beside_the_heap_in_the_memory_limit_or_the_cgroup() {
+    for (long limit = 512 * MIB; limit < 64 * GIB; limit += limit / 7) {
+      long heap = limit * 3 / 8;
+      MountOptions limited = MountOptions.parse("memory_limit=" + limit, true, Path.of("/root"));
+      MountOptions plain = MountOptions.parse("", true, Path.of("/root"));
+      for (boolean onVolumes : new boolean[] {false, true}) {
+        assertThat(MemoryBudget.of(limited, heap, 1024 * GIB, onVolumes).totalBytes())
+            .isBetween(96 * MIB, limit - heap - 192 * MIB);
+        assertThat(MemoryBudget.of(plain, heap, limit, onVolumes).totalBytes())
+            .isBetween(96 * MIB, limit - heap - 192 * MIB);
+      }
+    }
+    assertThat(budget("memory_limit=32G", 64 * GIB)).isEqualTo(budget("", 64 * GIB));
+  }
+
+  @Test
+  void an_explicit_budget_above_the_memory_limit_is_kept_with_a_warning() {
+    String both = "memory_limit=1G,memory_budget=4G";
+    assertThat(budget(both, 64 * GIB)).isEqualTo(budget("memory_budget=4G", 64 * GIB));
+    assertThat(
+            OptionWarnings.of(
+                MountOptions.parse(both, true, Path.of("/root")), 384 * MIB, 64 * GIB))
+        .singleElement()
+        .asString()
+        .contains("exceed memory_limit, 1.0 GiB");
   }
 
   @Test
