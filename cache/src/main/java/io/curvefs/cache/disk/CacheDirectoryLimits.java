@@ -115,7 +115,16 @@ final class CacheDirectoryLimits {
         Math.max(0, Math.min(limit(), shareOf(bytesMaxNow))), index.bytes(), index.heldBytes());
   }
 
-  /** Returns the current limit on the number of files. */
+  /** Returns the current limit on the number of files, given the disk's free inodes. */
+  int fileLimit() throws IOException {
+    return (int) Math.min(filesMax(), (long) index.files() + spareInodes());
+  }
+
+  private int spareInodes() throws IOException {
+    return hangDetector.call(freeSpace::spareInodes);
+  }
+
+  /** Returns the configured number of files minus the margin for other processes. */
   int filesMax() {
     return Math.max(1, ownFilesMax - (ownFilesMax / RESCAN_DIVISOR + 1) * otherProcesses);
   }
@@ -123,7 +132,7 @@ final class CacheDirectoryLimits {
   /** Returns whether the disk lacks space for the unit, which does not count as a disk fault. */
   boolean isFull(DiskCacheEntryId id) {
     try {
-      return spareBytes() < DiskCacheIndex.chargedBytes(id);
+      return spareBytes() < DiskCacheIndex.chargedBytes(id) || spareInodes() < 1;
     } catch (IOException e) {
       return false;
     }
@@ -154,6 +163,6 @@ final class CacheDirectoryLimits {
   private String diskFullMessage() {
     return "the disk of "
         + directory.root()
-        + " is full up to its cache_free limit: free some space, or mount with a smaller cache_free";
+        + " is full up to its cache_free limit: free some space or inodes, or mount with a smaller cache_free";
   }
 }

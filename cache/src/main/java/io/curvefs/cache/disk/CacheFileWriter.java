@@ -70,7 +70,7 @@ final class CacheFileWriter {
    */
   void requireSpace(SliceBlockId id) throws IOException {
     if (directory.copies().copyExpecting(id) == null
-        && !index.canFit(id, limits.limit(), limits.filesMax())) {
+        && !index.canFit(id, limits.limit(), limits.fileLimit())) {
       throw new CacheFullException(limits.fullMessage(id));
     }
   }
@@ -315,11 +315,12 @@ final class CacheFileWriter {
    */
   private SpaceClaimResult reserveSpace(DiskCacheEntryId id, boolean force) throws IOException {
     long limit = limits.limit();
+    int fileLimit = limits.fileLimit();
     boolean evicted = false;
-    SpaceClaimResult claim = index.claim(id, limit, limits.filesMax(), force);
+    SpaceClaimResult claim = index.claim(id, limit, fileLimit, force);
     while (claim == SpaceClaimResult.EVICT_FIRST && evictNext()) {
       evicted = true;
-      claim = index.claim(id, limit, limits.filesMax(), force);
+      claim = index.claim(id, limit, fileLimit, force);
     }
     if (claim == SpaceClaimResult.GRANTED && evicted && limits.isFull(id)) {
       index.unclaim(id);
@@ -358,8 +359,9 @@ final class CacheFileWriter {
     deleteAllLock.readLock().lock();
     try {
       long limit = limits.limit();
+      int fileLimit = limits.fileLimit();
       boolean more = true;
-      while (more && (index.bytes() > limit || index.files() > limits.filesMax())) {
+      while (more && (index.bytes() > limit || index.files() > fileLimit)) {
         more = evictNext();
       }
     } finally {

@@ -1,7 +1,6 @@
 package io.curvefs.cache.disk;
 
 import java.io.IOException;
-import java.nio.file.FileStore;
 
 /** Reports a disk's free space beyond the reserve that the cache must leave to other programs. */
 @FunctionalInterface
@@ -9,11 +8,8 @@ interface DiskHeadroom {
   /** Returns the bytes that may still be written; if negative, that many must be evicted. */
   long spareBytes() throws IOException;
 
-  /** Reserves a fraction of the disk or a fixed number of bytes, whichever is larger. */
-  static DiskHeadroom of(FileStore disk, double ratioMin, long bytesMin) {
-    return () -> {
-      long floor = Math.max((long) (disk.getTotalSpace() * ratioMin), bytesMin);
-      return disk.getUsableSpace() - floor;
-    };
+  /** Returns the files that may still be created; if negative, that many must be evicted. */
+  default int spareInodes() throws IOException {
+    return Integer.MAX_VALUE;
   }
 }

@@ -13,7 +13,6 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -76,14 +75,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public static DiskTier open(DiskTierOptions options, PagePool pool, InstantSource clock)
       throws IOException {
-    return open(
-        options,
-        pool,
-        clock,
-        System::nanoTime,
-        directory ->
-            DiskHeadroom.of(
-                Files.getFileStore(directory), options.freeRatioMin(), options.freeBytesMin()));
+    return open(options, pool, clock, System::nanoTime, StatvfsHeadroom.provider(options));
   }
 
   /**

@@ -13,17 +13,25 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * A queue and thread pool that write content to one slower tier. Asynchronous writes are bounded in
- * bytes, and the excess is dropped, which is acceptable for a cache. Thread-safe.
+ * bytes, and the excess is dropped, which is acceptable for a cache. The bound follows the rate of
+ * the tier, because a longer queue would only take memory. Thread-safe.
  */
 public final class TierWriteQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(TierWriteQueue.class);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+
+  /** What may be queued however slow the tier is, so that a burst of read-ahead is not dropped. */
+  static final long BURST_BYTES = 256L << 20;
+
+  /** Beyond a burst, the queue holds what the tier writes in about this time. */
+  private static final Duration BACKLOG = Duration.ofSeconds(2);
 
   /** Work that may fail. */
   @FunctionalInterface
@@ -33,12 +41,20 @@ public final class TierWriteQueue implements AutoCloseable {
 
   private final String destinationName;
   private final long bytesMax;
+  private final LongSupplier nanoTime;
   private final ThreadPoolExecutor threads;
   private final AtomicLong queuedBytes = new AtomicLong();
   private volatile boolean abandoned;
 
   @GuardedBy("this")
   private int pending;
+
+  /** Bytes of finished offers, decaying exponentially with the time constant {@link #BACKLOG}. */
+  @GuardedBy("this")
+  private double recentBytes;
+
+  @GuardedBy("this")
+  private long decayedAtNanos;
 
   /**
    * Creates a queue.
@@ -49,6 +65,17 @@ public final class TierWriteQueue implements AutoCloseable {
    * @param bytesMax maximum bytes of queued pages
    */
   public TierWriteQueue(String destinationName, String threadName, int threadsMax, long bytesMax) {
+    this(destinationName, threadName, threadsMax, bytesMax, System::nanoTime);
+  }
+
+  TierWriteQueue(
+      String destinationName,
+      String threadName,
+      int threadsMax,
+      long bytesMax,
+      LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+    this.decayedAtNanos = nanoTime.getAsLong();
     this.destinationName = destinationName;
     this.bytesMax = bytesMax;
     // The queue is bounded by bytesMax and by the number of synchronous callers.
@@ -99,7 +126,7 @@ public final class TierWriteQueue implements AutoCloseable {
    */
   public boolean offer(PagedBytes content, Runnable work) {
     int held = content.heldBytes();
-    if (queuedBytes.addAndGet(held) > bytesMax) {
+    if (queuedBytes.addAndGet(held) > Math.min(bytesMax, BURST_BYTES + addRecentBytes(0))) {
       queuedBytes.addAndGet(-held);
       return false;
     }
@@ -110,6 +137,7 @@ public final class TierWriteQueue implements AutoCloseable {
             () -> {
               if (!abandoned) {
                 work.run();
+                addRecentBytes(held);
               }
             },
             () -> {
@@ -221,6 +249,15 @@ public final class TierWriteQueue implements AutoCloseable {
       task.end();
       return false;
     }
+  }
+
+  private synchronized long addRecentBytes(int bytes) {
+    long now = nanoTime.getAsLong();
+    recentBytes =
+        recentBytes * Math.exp((double) (decayedAtNanos - now) / (double) BACKLOG.toNanos())
+            + bytes;
+    decayedAtNanos = now;
+    return (long) recentBytes;
   }
 
   private synchronized void addPending(int more) {

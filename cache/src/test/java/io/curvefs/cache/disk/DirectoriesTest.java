@@ -13,10 +13,12 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.page.PagePool;
 import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.InstantSource;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -332,6 +334,30 @@ class DirectoriesTest {
       tier.close();
     } finally {
       run("umount", first.toString());
+    }
+  }
+
+  @Test
+  @Tag("root")
+  void the_cache_leaves_the_free_share_of_the_inodes() throws Exception {
+    TierFixture.requireRoot();
+    Path disk = Files.createDirectory(parent.resolve("a+b 100%"));
+    run("mount", "-t", "tmpfs", "-o", "size=64m,nr_inodes=1000,mode=700", "tmpfs", disk.toString());
+    DiskTierOptions options =
+        new DiskTierOptions(
+            List.of(disk), TierFixture.NAMESPACE, 1 << 30, 10_000, 0.2, 0, 4 << 20, LONG, LONG);
+    try (DiskTier tier = DiskTier.open(options, new PagePool(4 << 20), InstantSource.system())) {
+      for (int i = 0; i < 1000; i++) {
+        fixture.offer(tier, small(i));
+      }
+      long cached = tier.statistics().entries();
+      assertThat(cached).isBetween(500L, 800L);
+      for (int i = 0; i < 190; i++) {
+        Files.createFile(disk.resolve("of-others-" + i));
+      }
+      assertThat(tier.statistics().errors()).isZero();
+    } finally {
+      run("umount", disk.toString());
     }
   }
 

@@ -14,6 +14,7 @@ import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -40,6 +41,35 @@ class TierWriteQueueTest {
     assertThat(queue.awaitIdle(LONG)).isTrue();
     queue.close();
     assertThat(pool.inUse()).isZero();
+  }
+
+  @Test
+  void the_queue_holds_a_burst_and_two_seconds_of_the_tiers_rate() throws Exception {
+    assertThat(mibQueuedAfterWritingAt(10)).isEqualTo(256 + 20);
+    assertThat(mibQueuedAfterWritingAt(100)).isBetween(256 + 195, 256 + 200);
+  }
+
+  private int mibQueuedAfterWritingAt(int mibPerSecond) throws Exception {
+    AtomicLong nanos = new AtomicLong();
+    CountDownLatch resumed = new CountDownLatch(1);
+    PagedBytes mib = TestBlocks.content(pool, new SliceBlockId(1, 0, 1 << 20));
+    try (TierWriteQueue large = new TierWriteQueue("the disk", "worker", 1, 8L << 30, nanos::get)) {
+      for (int i = 0; i < 10 * mibPerSecond; i++) {
+        large.offer(mib, () -> nanos.addAndGet(1_000_000_000 / mibPerSecond));
+        if (i % 100 == 99) {
+          assertThat(large.awaitIdle(LONG)).isTrue();
+        }
+      }
+      int queued = 0;
+      while (large.offer(mib, () -> Threads.await(resumed))) {
+        queued++;
+      }
+      resumed.countDown();
+      assertThat(large.awaitIdle(LONG)).isTrue();
+      return queued;
+    } finally {
+      mib.release();
+    }
   }
 
   @Test

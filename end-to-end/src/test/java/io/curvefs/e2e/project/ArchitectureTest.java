@@ -457,6 +457,7 @@ class ArchitectureTest {
           "io.curvefs.runtime.libc..",
           "io.curvefs.runtime.libc..",
           DEVICE,
+          "io.curvefs.cache.disk..",
           "io.curvefs.cli.clone..",
           "io.curvefs.cli.copy..",
           "io.curvefs.client.fuse.jnr..",

@@ -23,6 +23,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
+import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -97,7 +98,12 @@ final class ObjectDataPath implements DataPath {
       if (namespace.state().origin() == MountState.Origin.MOUNT) {
         checkBucket(fileSystem, location, options); // a successor must serve through an outage
       }
-      ObjectStore store = opened(S3ObjectStore.open(location, limits(options)));
+      ThrottledObjectStore store =
+          opened(
+              new ThrottledObjectStore(
+                  S3ObjectStore.open(location, limits(options)),
+                  ByteRateLimiter.of(options.uploadBytesPerSecond()),
+                  ByteRateLimiter.of(options.downloadBytesPerSecond())));
       Journal journal = new JournalOpener(options, fileSystem, mountPoint, progress).open();
       this.objects =
           journal == null
@@ -111,10 +117,11 @@ final class ObjectDataPath implements DataPath {
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
       CacheMissBlockLoader bucket = ObjectFileIoProvider.source(objects, fileSystem.getUuid());
       CacheMissBlockLoader source =
-          new ImportedBlockLoader(
-              namespace.meta(),
-              opened(new SourceBuckets(this.fileSystem, limits(options), store.metrics())),
-              journal == null ? bucket : Writeback.source(journal, bucket));
+          store.throttleImports(
+              new ImportedBlockLoader(
+                  namespace.meta(),
+                  opened(new SourceBuckets(this.fileSystem, limits(options), store.metrics())),
+                  journal == null ? bucket : Writeback.source(journal, bucket)));
       MemoryTier memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
       TieredCacheOptions tiers =

@@ -5,8 +5,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Limits throughput in bytes per second: after a transfer, the caller sleeps until the rate is met.
- * Idle time accrues a burst of at most a tenth of a second's worth. Thread-safe.
+ * Limits throughput in bytes per second: for each transfer, the caller sleeps until the rate is
+ * met. Idle time accrues a burst of at most a tenth of a second's worth. Thread-safe.
  */
 public final class ByteRateLimiter {
   private static final long NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
@@ -44,9 +44,13 @@ public final class ByteRateLimiter {
     this.nextFreeAt = nanoTime.getAsLong();
   }
 
-  /** Accounts for bytes just transferred, and sleeps as long as the rate requires. */
+  boolean isUnlimited() {
+    return bytesPerSecond == 0;
+  }
+
+  /** Accounts for the bytes of a transfer, and sleeps as long as the rate requires. */
   public void throttle(long bytes) throws InterruptedException {
-    if (bytesPerSecond == 0 || bytes == 0) {
+    if (isUnlimited() || bytes == 0) {
       return;
     }
     long wait;

@@ -1,4 +1,4 @@
-/** Rate limiting for background work. Depends on no other package. */
+/** Rate limiting for transfers. Depends on no other package. */
 @NullMarked
 package io.curvefs.client.throttle;
 

@@ -127,6 +127,8 @@ public interface LibC {
 
   int chdir(String path);
 
+  int statvfs(@In byte[] path, @Out long[] fields);
+
   int ftruncate(int descriptor, long length);
 
   int fsync(int descriptor);

@@ -83,7 +83,10 @@ final class MountOptionCatalog {
           "1");
   static final MountOptionDefinition<MinFreeSpace> CACHE_FREE =
       CACHES.add(
-          "cache_free", OptionSyntax.FREE_SPACE, "10%", "free space to keep on each cache disk");
+          "cache_free",
+          OptionSyntax.FREE_SPACE,
+          "10%",
+          "free space to keep on each cache disk; the same share of its inodes stays free");
   static final MountOptionDefinition<Boolean> CACHE_POPULATE =
       CACHES.add(
           "cache_populate",
@@ -236,6 +239,20 @@ final class MountOptionCatalog {
           OUTAGE_SECONDS,
           "how long a request waits for the object store before it fails with EIO; a slow upload that"
               + " makes progress may take five times as long");
+  static final MountOptionDefinition<Long> UPLOAD_LIMIT =
+      RUNNING.add(
+          "upload_limit",
+          OptionSyntax.SIZE,
+          "none",
+          "bytes per second that the mount may send to the object store",
+          "1M");
+  static final MountOptionDefinition<Long> DOWNLOAD_LIMIT =
+      RUNNING.add(
+          "download_limit",
+          OptionSyntax.SIZE,
+          "none",
+          "bytes per second that the mount may read from the object store and from imported buckets",
+          "1M");
   static final MountOptionDefinition<Integer> THREADS =
       RUNNING.add(
           "threads",

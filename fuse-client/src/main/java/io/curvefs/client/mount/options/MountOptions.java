@@ -72,6 +72,8 @@ public record MountOptions(
     isOn(MountOptionCatalog.NO_RESTART, given); // rejects a value
     requireMinimum(MountOptionCatalog.MEMORY_LIMIT, given);
     requireMinimum(MountOptionCatalog.MEMORY_BUDGET, given);
+    requireMinimum(MountOptionCatalog.UPLOAD_LIMIT, given);
+    requireMinimum(MountOptionCatalog.DOWNLOAD_LIMIT, given);
     if (isTooSmall(writeBufferBytes, MountOptionCatalog.WRITE_BUFFER)
         || isTooSmall(memoryCacheBytes, MountOptionCatalog.MEMORY_CACHE)) {
       throw new IllegalArgumentException(
@@ -183,6 +185,16 @@ public record MountOptions(
   /** Whether the kernel is to allow id-mapped mounts. */
   public boolean idmap() {
     return isOn(MountOptionCatalog.IDMAP, given);
+  }
+
+  /** Returns the upload limit, or 0 if there is none. */
+  public long uploadBytesPerSecond() {
+    return MountOptionCatalog.UPLOAD_LIMIT.valueIn(given, "0");
+  }
+
+  /** Returns the download limit, or 0 if there is none. */
+  public long downloadBytesPerSecond() {
+    return MountOptionCatalog.DOWNLOAD_LIMIT.valueIn(given, "0");
   }
 
   /** Returns the limit for the whole process, or {@link Long#MAX_VALUE} if there is none. */

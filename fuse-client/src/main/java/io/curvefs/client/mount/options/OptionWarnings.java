@@ -40,6 +40,8 @@ public final class OptionWarnings {
           MountOptionCatalog.CACHE_FREE,
           MountOptionCatalog.CACHE_POPULATE,
           MountOptionCatalog.CACHE_DUPLICATES,
+          MountOptionCatalog.UPLOAD_LIMIT,
+          MountOptionCatalog.DOWNLOAD_LIMIT,
           MountOptionCatalog.MEMCACHED_POPULATE);
 
   private OptionWarnings() {}
