@@ -1,4 +1,4 @@
-# The image of the CSI driver. In the checkout:
+# The image of the Helm chart's pods. In the checkout:
 #   bin/package
 #   docker build -f deploy/Dockerfile -t REGISTRY/curvefs:TAG .
 FROM debian:bookworm-slim
@@ -7,11 +7,13 @@ ARG TARGETARCH
 
 COPY dist/packages/curvefs_*_${TARGETARCH:-amd64}.deb /tmp/curvefs.deb
 # Java's package fails where man1 is missing, as in slim images. libnbd0 and libiscsi7 are for file systems on volumes,
-# memcached for the shared cache.
+# memcached for the shared cache, curl and jq for curvefs-chart.
 RUN mkdir -p /usr/share/man/man1 \
   && apt-get update \
-  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/curvefs.deb libnbd0 libiscsi7 memcached \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/curvefs.deb \
+    libnbd0 libiscsi7 memcached curl jq \
   && rm -rf /tmp/curvefs.deb /var/lib/apt/lists/*
+COPY deploy/curvefs-chart /usr/local/bin/
 COPY deploy/curvefs-mounter /usr/local/bin/
 
 ENV CURVEFS_JAVA_FLAGS=-Dcurvefs.log.level=INFO

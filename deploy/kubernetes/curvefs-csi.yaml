@@ -86,7 +86,7 @@ subjects:
 ---
 # Source: curvefs-csi/templates/mounter.yaml
 # The mount processes of a node run in this pod. In a rollout, the new pod takes them over and only then becomes ready.
-# Deleting a pod that has no successor ends its mounts, so it has no liveness probe.
+# A restart of the container ends its mounts, so it has no liveness probe.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -108,7 +108,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       priorityClassName: "system-node-critical"
-      terminationGracePeriodSeconds: 120
+      # The wait for a successor, and then two minutes for the mounts to flush.
+      terminationGracePeriodSeconds: 21720
       # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
@@ -123,14 +124,19 @@ spec:
           args:
             - --endpoint=/csi/mounter.sock
             - --handover-dir=/run/curvefs-csi
+            - --handover-wait=21600
             - --ready-file=/tmp/ready
             - --name=csi.curvefs.io
             - --meta=METASERVERS
             - -o
             - "cache_free=20%"
+            - --memory=$(MEMORY_REQUEST)
+          env:
+            - {name: MEMORY_REQUEST, valueFrom: {resourceFieldRef: {resource: requests.memory, divisor: "1"}}}
+            - {name: CURVEFS_META, value: "METASERVERS"}
           # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
           readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
-          resources: {"requests":{"cpu":"100m","memory":"1Gi"}}
+          resources: {"requests":{"cpu":"100m","memory":"4Gi"}}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: sockets, mountPath: /csi}
@@ -154,6 +160,7 @@ metadata:
   name: curvefs-node
   namespace: curvefs
 spec:
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
   selector:
     matchLabels:
       app.kubernetes.io/name: curvefs-csi
@@ -184,13 +191,15 @@ spec:
             - --meta=METASERVERS
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-          resources: {"requests":{"cpu":"10m","memory":"192Mi"}}
+            - {name: CURVEFS_META, value: "METASERVERS"}
+          resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: sockets, mountPath: /csi}
             - {name: kubelet, mountPath: "/var/lib/kubelet", mountPropagation: Bidirectional}
         - name: registrar
           image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           args:
             - --csi-address=/csi/csi.sock
             - --kubelet-registration-path=/var/lib/kubelet/plugins/csi.curvefs.io/csi.sock
@@ -238,18 +247,22 @@ spec:
             - --endpoint=/csi/csi.sock
             - --name=csi.curvefs.io
             - --meta=METASERVERS
-          resources: {"requests":{"cpu":"10m","memory":"192Mi"}}
+          env:
+            - {name: CURVEFS_META, value: "METASERVERS"}
+          resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: provisioner
           image: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --worker-threads=10]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: resizer
           image: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --handle-volume-inuse-error=false]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:

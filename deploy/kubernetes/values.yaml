@@ -2,5 +2,6 @@
 #   helm template curvefs helm/curvefs-csi --namespace curvefs --values kubernetes/values.yaml > kubernetes/curvefs-csi.yaml
 metaservers: [METASERVERS]
 image: IMAGE
+skipChecks: true
 storageClass:
   fileSystem: FSNAME

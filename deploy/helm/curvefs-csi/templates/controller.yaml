@@ -1,3 +1,4 @@
+{{- if include "curvefs.hasController" . }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -20,27 +21,30 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: driver
-          image: {{ include "curvefs.image" . }}
+          {{- include "curvefs.image" . | nindent 10 }}
           args:
             - csi
             - --role=controller
             - --endpoint=/csi/csi.sock
             {{- include "curvefs.arguments" . | nindent 12 }}
+          env:
+            - {{ include "curvefs.metaVariable" . }}
           resources: {{ toJson .Values.controller.resources }}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: provisioner
-          image: {{ .Values.sidecars.provisioner }}
+          {{- include "curvefs.sidecar" (list . .Values.sidecars.provisioner) | nindent 10 }}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --worker-threads=10]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: resizer
-          image: {{ .Values.sidecars.resizer }}
+          {{- include "curvefs.sidecar" (list . .Values.sidecars.resizer) | nindent 10 }}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --handle-volume-inuse-error=false]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
       volumes:
         - {name: socket, emptyDir: {}}
+{{- end }}

@@ -1,6 +1,7 @@
 {{- define "curvefs.memcached" -}}
 {{- $values := .Values.memcached -}}
-image: {{ include "curvefs.image" . }}
+{{ include "curvefs.image" . }}
+resources: {{ toJson $values.resources }}
 env:
   - name: LISTEN
     {{- if eq (required "set memcached.listen to nodeIP or an address: memcached has no authentication" $values.listen) "nodeIP" }}
@@ -53,7 +54,6 @@ spec:
         - name: memcached
           command: [/usr/lib/curvefs/bin/run-memcached]
           {{- include "curvefs.memcached" . | nindent 10 }}
-          resources: {{ toJson .Values.memcached.resources }}
           securityContext:
             runAsUser: {{ .Values.memcached.user | int }}
             runAsGroup: {{ .Values.memcached.user | int }}

@@ -1,12 +1,38 @@
+{{- define "curvefs.handoverWait" -}}
+{{- $seconds := dig "handoverWaitSeconds" 21600 .Values.mounter | toJson | trimAll "\"" }}
+{{- if not (regexMatch "^(0|[1-9][0-9]*)$" $seconds) }}
+{{- fail "set mounter.handoverWaitSeconds to a whole number of seconds" }}
+{{- end }}
+{{- $seconds }}
+{{- end }}
+
+{{- define "curvefs.mounterArguments" -}}
+- --endpoint=/csi/mounter.sock
+- --handover-dir=/run/curvefs-csi
+- --handover-wait={{ include "curvefs.handoverWait" . }}
+- --ready-file=/tmp/ready
+{{ include "curvefs.arguments" . }}
+{{- with .Values.mounter.metricsPort }}
+- --metrics=0.0.0.0:{{ . }}
+{{- end }}
+{{- with .Values.mounter.cacheFree }}
+- -o
+- "cache_free={{ . }}"
+{{- end }}
+{{- range .Values.mounter.mountOptions }}
+- -o
+- {{ quote . }}
+{{- end }}
+{{- end }}
 # The mount processes of a node run in this pod. In a rollout, the new pod takes them over and only then becomes ready.
-# Deleting a pod that has no successor ends its mounts, so it has no liveness probe.
+# A restart of the container ends its mounts, so it has no liveness probe.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ .Release.Name }}-mounter
   namespace: {{ .Release.Namespace }}
 spec:
-  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxSurge: {{ .Values.mounter.maxSurge | default 1 }}, maxUnavailable: 0}}
   selector:
     matchLabels:
       {{- include "curvefs.labels" (list . "mounter") | nindent 6 }}
@@ -26,7 +52,8 @@ spec:
       {{- end }}
       automountServiceAccountToken: false
       priorityClassName: {{ .Values.node.priorityClassName | quote }}
-      terminationGracePeriodSeconds: 120
+      # The wait for a successor, and then two minutes for the mounts to flush.
+      terminationGracePeriodSeconds: {{ include "curvefs.handoverWait" . | add 120 }}
       # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
@@ -35,24 +62,19 @@ spec:
       {{- include "curvefs.placement" (list . .Values.node) | nindent 6 }}
       containers:
         - name: mounter
-          image: {{ include "curvefs.image" . }}
+          {{- include "curvefs.image" . | nindent 10 }}
           command: [curvefs-mounter]
           args:
-            - --endpoint=/csi/mounter.sock
-            - --handover-dir=/run/curvefs-csi
-            - --ready-file=/tmp/ready
-            {{- include "curvefs.arguments" . | nindent 12 }}
-            {{- with .Values.mounter.cacheFree }}
-            - -o
-            - "cache_free={{ . }}"
+            {{- include "curvefs.mounterArguments" . | nindent 12 }}
+            {{- if .Values.mounter.fitMountsToRequest }}
+            - --memory=$(MEMORY_REQUEST)
             {{- end }}
-            {{- range .Values.mounter.mountOptions }}
-            - -o
-            - {{ quote . }}
+          env:
+            - {name: MEMORY_REQUEST, valueFrom: {resourceFieldRef: {resource: requests.memory, divisor: "1"}}}
+            - {{ include "curvefs.metaVariable" . }}
+            {{- range .Values.mounter.env }}
+            - {{ toJson . }}
             {{- end }}
-          {{- with .Values.mounter.env }}
-          env: {{ toJson . }}
-          {{- end }}
           {{- with .Values.mounter.envFrom }}
           envFrom: {{ toJson . }}
           {{- end }}
@@ -80,9 +102,25 @@ spec:
         - {name: handover, hostPath: {path: "{{ .Values.mounter.runDir | default "/run" }}/{{ .Values.driverName }}", type: DirectoryOrCreate}}
         {{- with .Values.mounter.s3Ca }}
         {{- if .configMap }}
-        - {name: s3-ca, configMap: {name: {{ quote .configMap }}, items: [{key: {{ quote .key }}, path: s3-ca.pem}]}}
+        - {{ include "curvefs.s3CaVolume" . }}
         {{- end }}
         {{- end }}
         {{- range .Values.mounter.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
+{{- with .Values.mounter.metricsPort }}
+---
+# For discovery. The pod must not declare the port: as a host port, it would keep a second mounter off the node.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $.Release.Name }}-mounter
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "curvefs.labels" (list $ "mounter") | nindent 4 }}
+spec:
+  clusterIP: None
+  selector:
+    {{- include "curvefs.labels" (list $ "mounter") | nindent 4 }}
+  ports: [{name: metrics, port: {{ . }}}]
+{{- end }}

@@ -5,6 +5,7 @@ metadata:
   name: {{ .Release.Name }}-node
   namespace: {{ .Release.Namespace }}
 spec:
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: {{ .Values.node.maxUnavailable | default 1 }}}}
   selector:
     matchLabels:
       {{- include "curvefs.labels" (list . "node") | nindent 6 }}
@@ -19,7 +20,7 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: driver
-          image: {{ include "curvefs.image" . }}
+          {{- include "curvefs.image" . | nindent 10 }}
           args:
             - csi
             - --role=node
@@ -29,13 +30,14 @@ spec:
             {{- include "curvefs.arguments" . | nindent 12 }}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {{ include "curvefs.metaVariable" . }}
           resources: {{ toJson .Values.node.resources }}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: sockets, mountPath: /csi}
             - {name: kubelet, mountPath: {{ .Values.kubeletDir | quote }}, mountPropagation: Bidirectional}
         - name: registrar
-          image: {{ .Values.sidecars.registrar }}
+          {{- include "curvefs.sidecar" (list . .Values.sidecars.registrar) | nindent 10 }}
           args:
             - --csi-address=/csi/csi.sock
             - --kubelet-registration-path={{ include "curvefs.sockets" . }}/csi.sock

@@ -1,3 +1,4 @@
+{{- if include "curvefs.hasController" . }}
 # Permissions for the provisioner and the resizer. The driver itself never calls the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
@@ -44,3 +45,4 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}-controller}
 subjects:
   - {kind: ServiceAccount, name: {{ .Release.Name }}-controller, namespace: {{ .Release.Namespace }}}
+{{- end }}

@@ -1,4 +1,5 @@
-{{- if .Values.storageClass.fileSystem -}}
+{{- $fileSystem := .Values.storageClass.fileSystem | default (.Values.fileSystem).name }}
+{{- if and $fileSystem (include "curvefs.hasController" .) -}}
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
@@ -10,7 +11,7 @@ allowVolumeExpansion: true
 mountOptions: {{ toJson . }}
 {{- end }}
 parameters:
-  fileSystem: {{ .Values.storageClass.fileSystem | quote }}
+  fileSystem: {{ $fileSystem | quote }}
   {{- range $key, $value := .Values.storageClass.parameters }}
   {{- if not (kindIs "string" $value) }}
   {{- fail (printf "quote storageClass.parameters.%s, or use --set-string: YAML changes numbers such as 0770" $key) }}

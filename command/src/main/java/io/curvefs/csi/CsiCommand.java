@@ -104,12 +104,20 @@ public final class CsiCommand extends MetaServerRequestCommand {
               + " precedence.")
   private List<String> options = new ArrayList<>();
 
+  @Option(names = "--check", description = "Check the options and exit, without changing anything.")
+  private boolean check;
+
   @Spec private CommandSpec command;
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     Path socket = socket("--endpoint", endpoint);
     checkOptions();
+    if (check) {
+      services(); // validates the role's own options, including the mount options
+      System.out.println("the options are valid");
+      return 0;
+    }
     if (handoverDirectory != null) {
       runReplaceable(socket, CsiHandoverDirectory.open(handoverDirectory.toAbsolutePath()));
       return 0;

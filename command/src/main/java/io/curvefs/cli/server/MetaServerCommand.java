@@ -139,7 +139,8 @@ public final class MetaServerCommand implements Callable<Integer> {
       names = "--metrics",
       paramLabel = "HOST:PORT",
       description =
-          "Serve Prometheus metrics at http://HOST:PORT/metrics; port 0 picks a free port.")
+          "Serve Prometheus metrics at http://HOST:PORT/metrics, and a readiness check at"
+              + " /ready; port 0 picks a free port.")
   private @Nullable String metrics;
 
   @Option(
@@ -226,6 +227,9 @@ public final class MetaServerCommand implements Callable<Integer> {
               System.err.println("curvefs: " + message);
               Runtime.getRuntime().halt(CommandLine.ExitCode.SOFTWARE);
             });
+    if (endpoint != null) {
+      endpoint.serveReadiness(running::readinessProblem);
+    }
     Runtime.getRuntime()
         .addShutdownHook(
             new Thread(

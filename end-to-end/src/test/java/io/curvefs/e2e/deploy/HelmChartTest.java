@@ -3,6 +3,7 @@ package io.curvefs.e2e.deploy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.MemcachedLauncher;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
@@ -20,6 +21,8 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("long")
 class HelmChartTest {
   private static final Path CHART = Checkout.HOME.resolve("deploy/helm/curvefs-csi");
+  private static final String WITH_METASERVERS =
+      "image=i,metaserver.enabled=true,fileSystem.name=train,fileSystem.bucket=b,";
 
   @BeforeAll
   static void requireHelm() {
@@ -131,7 +134,8 @@ class HelmChartTest {
                     + "mounter.extraVolumeMounts[0].mountPath=/ca"))
         .containsSubsequence(
             "serviceAccountName: \"s3\"",
-            "env: [{\"name\":\"A\",\"value\":\"b\"}]",
+            "env:",
+            "- {\"name\":\"A\",\"value\":\"b\"}",
             "volumeMounts:",
             "- {\"mountPath\":\"/ca\",\"name\":\"ca\"}",
             "volumes:",
@@ -193,5 +197,99 @@ class HelmChartTest {
         export SSD=$(sed -n '/name: SSD/{n;p;q}' manifest | cut -d '"' -f 2 | sed "s|/ssd/|$PWD/ssd/|g")
         """;
     MemcachedLauncher.assertServes(directory, 11211, settings);
+  }
+
+  @Test
+  void the_driver_and_the_storage_class_use_the_metaservers_of_the_release() {
+    String first = "curvefs-metaserver-1.curvefs-metaserver.curvefs.svc:6700,";
+    assertThat(template("--set", WITH_METASERVERS + "fileSystem.keysSecret=keys").ok().out())
+        .contains("--peers=1=" + first, "--meta=" + first, "CURVEFS_META, value: \"" + first)
+        .contains("minAvailable: 2", "path: /ready", "topologyKey: \"kubernetes.io/hostname\"")
+        .contains("resourceNames: [\"curvefs-admin-tokens\",\"curvefs-token\"]")
+        .contains("--bucket=b", "{name: \"keys\", key: secret-key}", "fileSystem: \"train\"");
+    assertThat(template("--set", WITH_METASERVERS + "metaserver.antiAffinityKey=").ok().out())
+        .doesNotContain("requiredDuringScheduling", "access-key");
+  }
+
+  @Test
+  void contradictory_and_incomplete_values_are_rejected() {
+    assertRejected("metaservers={m:1}", "set either metaservers");
+    assertRejected("metaservers={m:1},metaserver.enabled=false", "needs metaserver.enabled");
+    assertRejected("fileSystem.name=", "set fileSystem.name");
+    assertRejected("fileSystem.bucket=", "set fileSystem.bucket");
+    assertRejected("tokenSecret=", "set tokenSecret");
+    assertRejected("mounter.handoverWaitSeconds=6h", "a whole number of seconds");
+  }
+
+  private static void assertRejected(String values, String message) {
+    assertThat(template("--set", WITH_METASERVERS + values).err()).contains(message);
+  }
+
+  @Test
+  void static_volumes_need_only_our_image() {
+    String manifests = template("--set", WITH_METASERVERS + "controller.enabled=false").ok().out();
+    assertThat(lines(manifests, "image:")).containsOnly("image: \"i\"");
+    assertThat(manifests).doesNotContain("StorageClass", "-controller");
+  }
+
+  private static List<String> lines(String manifests, String prefix) {
+    return manifests.lines().map(String::strip).filter(line -> line.startsWith(prefix)).toList();
+  }
+
+  @Test
+  void every_container_has_the_pull_policy_and_resources() {
+    String values =
+        "imagePullPolicy=Never,sidecars.registrar=r,memcached.enabled=true,memcached.listen=nodeIP";
+    String manifests = template("--set", WITH_METASERVERS + values).ok().out();
+    assertThat(lines(manifests, "image:"))
+        .hasSameSizeAs(lines(manifests, "imagePullPolicy: Never"))
+        .hasSameSizeAs(lines(manifests, "resources: {\""));
+  }
+
+  @Test
+  void the_grace_period_covers_the_wait_for_a_successor_and_the_flush() {
+    assertThat(render("mounter", ""))
+        .contains("--handover-wait=21600\n", "GracePeriodSeconds: 21720\n");
+    assertThat(render("mounter", "mounter.handoverWaitSeconds=0"))
+        .contains("--handover-wait=0\n", "GracePeriodSeconds: 120\n");
+  }
+
+  @Test
+  void the_metrics_port_does_not_keep_a_second_mounter_off_the_node() {
+    assertThat(render("mounter", "mounter.metricsPort=9567,mounter.maxSurge=10%"))
+        .contains("--metrics=0.0.0.0:9567", "{name: metrics, port: 9567}", "maxSurge: 10%,")
+        .doesNotContain("containerPort");
+  }
+
+  @Test
+  void the_upgrade_hook_rejects_options_that_would_stall_a_rollout() {
+    runOptionCheck("mounter.mountOptions={cache_size=1G,writeback},mounter.metricsPort=9567").ok();
+    assertThat(runOptionCheck("mounter.mountOptions={cache_sise=1G}").oneLineError())
+        .contains("cache_sise");
+    assertThat(runOptionCheck("mounter.mountOptions={subdir=/a}").oneLineError())
+        .contains("subdir");
+    assertThat(runOptionCheck("mounter.metricsPort=99999").oneLineError()).contains("99999");
+  }
+
+  private static Shell.Result runOptionCheck(String values) {
+    String job = render("check-options", values);
+    assertThat(job).contains("hook: pre-install,pre-upgrade", "- --check\n");
+    return InProcessCommand.curvefs(
+        lines(job.substring(job.indexOf("args:")), "- ").stream()
+            .map(line -> line.substring(2).replace("\"", ""))
+            .toArray());
+  }
+
+  /** {@code helm upgrade --reuse-values} replaces the chart's defaults with the release's. */
+  @Test
+  void the_values_of_the_previous_release_render_the_same_components(@TempDir Path directory) {
+    Path chart = directory.resolve("chart");
+    Path values = Checkout.HOME.resolve("end-to-end/src/test/resources/chart-values-01bde676.yaml");
+    Shell.run("cp", "-r", CHART, chart).ok();
+    Shell.run("cp", values, chart.resolve("values.yaml")).ok();
+    assertThat(
+            Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}").ok().out())
+        .contains("--role=controller", "name: registrar", "maxSurge: 1,", "--handover-wait=21600")
+        .doesNotContain("StatefulSet", "--memory");
   }
 }

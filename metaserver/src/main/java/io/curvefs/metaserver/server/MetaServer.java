@@ -26,6 +26,7 @@ import io.curvefs.metaserver.membership.HeartbeatSender;
 import io.curvefs.metaserver.membership.HostedGroups;
 import io.curvefs.metaserver.membership.KnownServers;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
+import io.curvefs.metaserver.membership.ReadinessCheck;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.node.RaftNames;
@@ -104,6 +105,7 @@ public final class MetaServer implements AutoCloseable {
   private final MetaServerConfig config;
   private final ServerMetrics metrics;
   private @Nullable LeadershipTransfer leadershipTransfer;
+  private @Nullable ReadinessCheck readiness;
 
   private MetaServer(MetaServerConfig config, MeterRegistry registry) {
     this.config = config;
@@ -384,6 +386,7 @@ public final class MetaServer implements AutoCloseable {
       heartbeats.start(beat);
     }
     this.leadershipTransfer = leadershipTransfer;
+    this.readiness = new ReadinessCheck(config.id(), map, hosted);
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
@@ -513,6 +516,11 @@ public final class MetaServer implements AutoCloseable {
               ? new RejectedExecutionException("the metaserver is stopping")
               : new QueueFullException(name);
         });
+  }
+
+  /** See {@link ReadinessCheck#problem}. */
+  public Optional<String> readinessProblem() {
+    return Objects.requireNonNull(readiness, "set by start").problem();
   }
 
   /**

@@ -185,6 +185,31 @@ class MembersTest {
     awaitAllAtTheirAddresses(1);
   }
 
+  private void awaitReady(int server) {
+    while (running.get(server).readinessProblem().isPresent()) {
+      assertThat(Thread.interrupted()).as("timed out").isFalse();
+      LockSupport.parkNanos(10_000_000);
+    }
+  }
+
+  @Test
+  @Timeout(180)
+  void a_server_is_ready_only_while_its_groups_confirm_that_it_has_caught_up() throws Exception {
+    for (int id = 1; id <= 3; id++) {
+      addresses.put(id, free());
+    }
+    start(1);
+    assertThat(running.get(1).readinessProblem().orElseThrow()).contains("coordinator");
+    start(2);
+    start(3);
+    addresses.keySet().forEach(this::awaitReady);
+
+    stop(3);
+    awaitReady(1);
+    stop(2);
+    assertThat(running.get(1).readinessProblem().orElseThrow()).endsWith("groups [0, 1]");
+  }
+
   @Test
   void a_lone_server_moves_with_its_data_to_another_zone() throws Exception {
     addresses.put(1, free());

@@ -9,8 +9,10 @@ import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.function.Supplier;
 
 /**
  * Serves a process's meters at {@code http://HOST:PORT/metrics} in the Prometheus text format
@@ -94,6 +96,22 @@ public final class MetricsEndpoint implements AutoCloseable {
     exchange.getResponseHeaders().set("Content-Type", type);
     exchange.sendResponseHeaders(status, body.length);
     exchange.getResponseBody().write(body);
+  }
+
+  /** Also serves {@code /ready}: status 503 with the problem that the check returns, else 200. */
+  public void serveReadiness(Supplier<Optional<String>> check) {
+    server.createContext(
+        "/ready",
+        exchange -> {
+          try (exchange) {
+            Optional<String> problem = check.get();
+            reply(
+                exchange,
+                problem.isEmpty() ? 200 : 503,
+                "text/plain",
+                problem.orElse("ready") + "\n");
+          }
+        });
   }
 
   public HostPort address() {

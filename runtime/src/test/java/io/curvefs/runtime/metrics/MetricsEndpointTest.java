@@ -14,7 +14,9 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -158,5 +160,17 @@ class MetricsEndpointTest {
             "process.resident.memory.bytes", bytes -> assertThat(bytes).isGreaterThan(1 << 20))
         .hasEntrySatisfying("process.heap.bytes", bytes -> assertThat(bytes).isPositive())
         .hasEntrySatisfying("process.open.fds", files -> assertThat(files).isPositive());
+  }
+
+  @Test
+  void readiness_is_reported_only_once_the_check_finds_no_problem() throws Exception {
+    assertThat(ask("GET", "/ready").statusCode()).isEqualTo(404);
+    AtomicReference<Optional<String>> problem = new AtomicReference<>(Optional.of("behind"));
+    endpoint.serveReadiness(problem::get);
+    assertThat(ask("GET", "/ready"))
+        .returns(503, HttpResponse::statusCode)
+        .returns("behind\n", HttpResponse::body);
+    problem.set(Optional.empty());
+    assertThat(ask("GET", "/ready").statusCode()).isEqualTo(200);
   }
 }
