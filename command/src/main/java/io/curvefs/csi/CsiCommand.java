@@ -2,11 +2,14 @@ package io.curvefs.csi;
 
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.HostPort;
 import io.grpc.ServerServiceDefinition;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
@@ -97,6 +100,31 @@ public final class CsiCommand extends MetaServerRequestCommand {
   private @Nullable Path readyFile;
 
   @Option(
+      names = "--handover-wait",
+      paramLabel = "SECONDS",
+      description =
+          "With --handover-dir: how long the mounts keep running after SIGTERM while no other"
+              + " mounter has taken them over. Allow 120 s more before SIGKILL, for them to flush."
+              + " Default: 0")
+  private int handoverWaitSeconds;
+
+  @Option(
+      names = "--metrics",
+      paramLabel = "HOST:PORT",
+      description =
+          "With --handover-dir: serve the Prometheus metrics of all mounts at"
+              + " http://HOST:PORT/metrics.")
+  private @Nullable String metrics;
+
+  @Option(
+      names = "--memory",
+      paramLabel = "SIZE",
+      description =
+          "With --handover-dir: the memory for the mounter and all its mounts, such as 8G."
+              + " Default: 0, which lets each mount size itself.")
+  private String memory = "0";
+
+  @Option(
       names = "-o",
       paramLabel = "OPT[,OPT=VALUE...]",
       description =
@@ -136,7 +164,13 @@ public final class CsiCommand extends MetaServerRequestCommand {
     LocalCsiVolumeStager stager = localStager(handover);
     List<ServerServiceDefinition> services = List.of(identity(), CsiNodeService.ofMounter(stager));
     CsiServer.warmUp();
-    ReplaceableMounter replaceable = new ReplaceableMounter(handover, stager, readyFile);
+    ReplaceableMounter replaceable =
+        new ReplaceableMounter(
+            handover,
+            stager,
+            readyFile,
+            Duration.ofSeconds(handoverWaitSeconds),
+            new MounterMetrics(handover, metricsAddress()));
     Runtime.getRuntime().addShutdownHook(new Thread(replaceable::stop, "stop"));
     replaceable.run(socket, services);
   }
@@ -153,9 +187,26 @@ public final class CsiCommand extends MetaServerRequestCommand {
     if (handoverDirectory != null && role != CsiRole.MOUNTER) {
       throw new IllegalArgumentException("option --handover-dir is for the role mounter");
     }
-    if (readyFile != null && handoverDirectory == null) {
-      throw new IllegalArgumentException("option --ready-file needs --handover-dir");
+    for (String option : List.of("--ready-file", "--handover-wait", "--metrics", "--memory")) {
+      if (handoverDirectory == null
+          && command.commandLine().getParseResult().hasMatchedOption(option)) {
+        throw new IllegalArgumentException("option " + option + " needs --handover-dir");
+      }
     }
+    if (handoverWaitSeconds < 0) {
+      throw new IllegalArgumentException("option --handover-wait cannot be negative");
+    }
+    metricsAddress();
+    mounterMemory();
+  }
+
+  private @Nullable HostPort metricsAddress() {
+    return metrics == null ? null : HostPort.parse(metrics);
+  }
+
+  private @Nullable MounterMemory mounterMemory() {
+    long bytes = ByteSize.parse("--memory", memory);
+    return bytes == 0 ? null : new MounterMemory(bytes);
   }
 
   private ServerServiceDefinition identity() {
@@ -189,7 +240,13 @@ public final class CsiCommand extends MetaServerRequestCommand {
         tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
     return new LocalCsiVolumeStager(
         new LocalCsiVolumeStager.StagerSettings(
-            metaservers(), commands, state.toAbsolutePath(), options, tokenFile, handover),
+            metaservers(),
+            commands,
+            state.toAbsolutePath(),
+            options,
+            tokenFile,
+            handover,
+            mounterMemory()),
         this::session);
   }
 

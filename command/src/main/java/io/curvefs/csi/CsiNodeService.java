@@ -21,13 +21,14 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The CSI node service. Each volume is mounted once at its staging path, and bind-mounted from
- * there for each pod. Stateless.
+ * there for each pod. It stores nothing, so it can restart at any time.
  */
 public final class CsiNodeService {
   private static final Logger log = LoggerFactory.getLogger(CsiNodeService.class);
 
   private final CsiMountProcessLauncher stager;
   private final PerVolumeLock locks = new PerVolumeLock();
+  private final JournalUploadBarrier uploads = new JournalUploadBarrier();
 
   private CsiNodeService(CsiMountProcessLauncher stager) {
     this.stager = stager;
@@ -119,6 +120,7 @@ public final class CsiNodeService {
             target + " is already published with different settings: unpublish it first");
       }
       log.warn("the mount at {} was dead: restart the containers that use it", target);
+      NodeMounts.detachSubPaths(published); // first, so that a retry still finds the dead mount
       NodeMounts.detach(published);
     }
     Files.createDirectories(target);
@@ -137,8 +139,10 @@ public final class CsiNodeService {
             if (NodeMounts.isDead(published)) {
               NodeMounts.detach(published);
             } else {
+              uploads.await(handle, published);
               NodeCommandRunner.run("umount", "-i", "-c", published.point());
             }
+            uploads.forget(published);
             log.info("{} is unpublished from {}", handle, target);
           }
           if (Files.isDirectory(target, LinkOption.NOFOLLOW_LINKS)) {

@@ -2,7 +2,9 @@ package io.curvefs.csi;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountProcess;
 import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.proto.Csi.NodeStageVolumeRequest;
@@ -16,6 +18,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -44,9 +50,16 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
   private static final List<String> RESERVED_OPTIONS =
       List.of("subdir", "log_file", "writeback_dir", "token_file", "remount", "ro");
 
+  private static final String MEMORY_LIMIT = "memory_limit=";
+
   private final StagerSettings settings;
   private final CsiSessionFactory sessions;
   private final PerVolumeLock locks = new PerVolumeLock();
+  private final MountLogForwarder logForwarder = MountLogForwarder.start(System.err::println);
+  private final AtomicBoolean hasNewMount = new AtomicBoolean();
+
+  /** The memory limits of the mounts that this process started, by staging path. */
+  private final Map<Path, Long> memoryLimits = new ConcurrentHashMap<>();
 
   /**
    * The stager's configuration.
@@ -57,6 +70,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
    * @param tokenFile used for calls without a token; if null, mounts use their default token
    *     locations
    * @param handover null if no other mounter will take over the mounts
+   * @param memory null if each mount sizes itself; needs {@code handover}
    */
   public record StagerSettings(
       List<HostPort> metaservers,
@@ -64,7 +78,8 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
       Path state,
       List<String> options,
       @Nullable Path tokenFile,
-      @Nullable CsiHandoverDirectory handover) {
+      @Nullable CsiHandoverDirectory handover,
+      @Nullable MounterMemory memory) {
     public StagerSettings {
       options = CsiVolumeAccess.split(options);
       for (String option : options) {
@@ -131,40 +146,97 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
     if (settings.handover() != null) {
       settings.handover().save(staging, request);
     }
-    logWarnings(handle, NodeCommandRunner.run(mountCommand(request), TIMEOUT));
+    logForwarder.follow(handle.toString(), logFile(handle));
+    try {
+      mount(request);
+    } catch (IOException e) {
+      if (MountTable.at(staging).isEmpty()) {
+        forget(handle, staging); // the kubelet does not unstage a volume that failed to stage
+      }
+      throw e;
+    }
+    hasNewMount.set(true);
     log.info("{} is staged at {}", handle, staging);
   }
 
+  /** Returns whether a volume was mounted since the last call. */
+  boolean pollNewMount() {
+    return hasNewMount.getAndSet(false);
+  }
+
   /**
-   * Moves a volume's mount into this container, with this version and this stager's options. Does
-   * nothing if the mount is here already, dead or gone. After a failure it continues where it was.
+   * Moves a volume's mount to a new process in this container, with this version, this stager's
+   * options and the current memory limit. Does nothing if the mount is here and within that limit,
+   * dead or gone. After a failure it continues where it was.
    */
   void takeOver(NodeStageVolumeRequest request) throws IOException {
     Path staging = NodeMounts.stagingPath(request);
     CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
-    if (NodeMounts.runsHere(staging)) {
+    logForwarder.follow(handle.toString(), logFile(handle));
+    if (!needsTakeover(request)) {
       return; // without waiting for a call that holds the lock
     }
     locks.run(
         staging,
         () -> {
           MountEntry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
-          if (mounted != null && !NodeMounts.runsHere(staging) && !NodeMounts.isDead(mounted)) {
-            ProcessBuilder mount = mountCommand(request);
-            mount.command().add("--take-over");
-            logWarnings(handle, NodeCommandRunner.run(mount, TIMEOUT));
+          if (mounted != null && needsTakeover(request) && !NodeMounts.isDead(mounted)) {
+            mount(request, "--take-over");
             log.info("took over the mount of {} at {}", handle, staging);
           }
         });
   }
 
-  private ProcessBuilder mountCommand(NodeStageVolumeRequest request) throws IOException {
+  private boolean needsTakeover(NodeStageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.stagingPath(request);
+    if (!NodeMounts.runsHere(staging)) {
+      return true;
+    }
+    MounterMemory memory = settings.memory();
+    return memory != null
+        && memoryLimits.getOrDefault(staging, Long.MAX_VALUE)
+            > memory.bytesPerMount(countMountsWith(staging))
+        && CsiVolumeAccess.of(request.getVolumeCapability()).mergedWith(settings.options()).stream()
+            .noneMatch(option -> option.startsWith("norestart") || option.startsWith(MEMORY_LIMIT));
+  }
+
+  /** Counts the node's mounts, including one that may not have started yet. */
+  private int countMountsWith(Path staging) throws IOException {
+    int count = 1;
+    for (NodeStageVolumeRequest other : Objects.requireNonNull(settings.handover()).requests()) {
+      Path path = NodeMounts.stagingPath(other);
+      if (!path.equals(staging) && MountTable.at(path).isPresent()) {
+        count++;
+      }
+    }
+    return count;
+  }
+
+  private void mount(NodeStageVolumeRequest request, String... flags) throws IOException {
+    Path staging = NodeMounts.stagingPath(request);
+    CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
+    List<String> defaults = new ArrayList<>();
+    long limit = Long.MAX_VALUE;
+    if (settings.memory() != null) {
+      int mounts = countMountsWith(staging);
+      limit = settings.memory().bytesPerMount(mounts);
+      logWarnings(handle, settings.memory().warning(mounts));
+      defaults.add(MEMORY_LIMIT + limit);
+    }
+    ProcessBuilder mount = mountCommand(request, defaults);
+    mount.command().addAll(List.of(flags));
+    logWarnings(handle, NodeCommandRunner.run(mount, TIMEOUT));
+    memoryLimits.put(staging, limit);
+  }
+
+  private ProcessBuilder mountCommand(NodeStageVolumeRequest request, List<String> defaults)
+      throws IOException {
     CsiVolumeHandle handle = CsiVolumeHandle.parse(request.getVolumeId());
     CsiVolumeAccess access = CsiVolumeAccess.of(request.getVolumeCapability());
     String token = CsiSessionFactory.token(request.getSecretsMap());
-    List<String> options = new ArrayList<>();
+    List<String> options = new ArrayList<>(defaults);
     options.add("subdir=" + handle.path());
-    options.add("log_file=" + logs(handle).resolve("mount.log"));
+    options.add("log_file=" + logFile(handle));
     options.add("writeback_dir=" + journals(handle));
     if (token.isEmpty() && settings.tokenFile() != null) {
       options.add("token_file=" + settings.tokenFile());
@@ -177,6 +249,7 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
             NodeMounts.stagingPath(request),
             "-o",
             String.join(",", options));
+    mount.environment().put(MountProcess.CSI_VOLUME_VARIABLE, handle.toString());
     if (!token.isEmpty()) {
       // command-line arguments are visible to all users
       mount.environment().put(TokenSource.VARIABLE, token);
@@ -220,13 +293,19 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
               TIMEOUT));
       DirectoryTrees.remove(logs(handle));
     }
-    if (settings.handover() != null) {
-      settings.handover().remove(staging);
-    }
+    forget(handle, staging);
     if (Files.deleteIfExists(stagingRecordPath(staging))) {
       warnOfJournal(handle);
       log.info("{} is unstaged from {}", handle, staging);
     }
+  }
+
+  private void forget(CsiVolumeHandle handle, Path staging) throws IOException {
+    if (settings.handover() != null) {
+      settings.handover().remove(staging);
+    }
+    logForwarder.unfollow(handle.toString());
+    memoryLimits.remove(staging);
   }
 
   /** Replaces {@code curvefs umount}, which cannot wait for a process that it may not see. */
@@ -284,6 +363,10 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
 
   private Path logs(CsiVolumeHandle handle) {
     return settings.state().resolve("logs").resolve(handle.fileName());
+  }
+
+  private Path logFile(CsiVolumeHandle handle) {
+    return logs(handle).resolve("mount.log");
   }
 
   private Path journals(CsiVolumeHandle handle) {

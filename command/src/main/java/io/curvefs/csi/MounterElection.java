@@ -10,7 +10,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Decides which of a node's mounters is active: the one that started last and is still running. The
  * others are on standby. Uses record locks, which work across containers and end with their
- * process. Not thread-safe, and a process may have only one instance for a file.
+ * process. A terminating mounter is active only while all others are terminating too. Not
+ * thread-safe, and a process may have only one instance for a file.
  */
 final class MounterElection implements AutoCloseable {
   // The offsets of the locked bytes. Mounters of different versions must agree on them.
@@ -19,13 +20,17 @@ final class MounterElection implements AutoCloseable {
   /** Held by a mounter from its start until it is first active. */
   private static final int NEW = 1;
 
-  /** Shared by all mounters that are not active. */
+  /** Shared by all mounters that are neither active nor terminating. */
   private static final int WAITING = 2;
+
+  /** Shared by all terminating mounters. */
+  private static final int TERMINATING = 3;
 
   private final FileChannel file;
   private @Nullable FileLock active;
   private @Nullable FileLock starting;
   private @Nullable FileLock waiting;
+  private @Nullable FileLock terminating;
 
   MounterElection(Path path) throws IOException {
     file =
@@ -37,7 +42,7 @@ final class MounterElection implements AutoCloseable {
 
   /** Becomes active, unless another mounter is active or takes precedence. */
   boolean tryActivate() throws IOException {
-    if (starting == null && hasNewerMounter()) {
+    if (starting == null && hasSuccessor()) {
       return false;
     }
     active = file.tryLock(ACTIVE, 1, false);
@@ -52,37 +57,43 @@ final class MounterElection implements AutoCloseable {
   }
 
   /** Whether the active mounter should step down. */
-  boolean hasNewerMounter() throws IOException {
-    // A shared probe, so that two mounters do not mistake each other's probe for a newer mounter.
-    return !canLock(NEW, true);
+  boolean hasSuccessor() throws IOException {
+    // A shared probe of NEW, so that two mounters do not mistake each other's probe for a newer
+    // one.
+    return isTerminating() ? !canLock(WAITING, false) : !canLock(NEW, true);
   }
 
-  /** Whether another mounter would succeed this one, which must be active. */
+  /** Whether another mounter is running. This one must be active and not terminating. */
   boolean hasStandby() throws IOException {
-    return !canLock(WAITING, false);
+    return !canLock(WAITING, false) || !canLock(TERMINATING, false);
   }
 
   /** Goes on standby. */
   void stepDown() throws IOException {
-    waiting = file.lock(WAITING, 1, true);
+    if (!isTerminating()) {
+      waiting = file.lock(WAITING, 1, true);
+    }
     release(active);
     active = null;
   }
 
-  /** Gives up all claims to being active. */
-  void withdraw() throws IOException {
+  /** Gives precedence to the other mounters from now on. */
+  void beginTermination() throws IOException {
+    terminating = file.lock(TERMINATING, 1, true);
     release(starting);
     release(waiting);
-    release(active);
     starting = null;
     waiting = null;
-    active = null;
   }
 
-  /** After {@link #withdraw}: whether any other mounter is running. */
+  boolean isTerminating() {
+    return terminating != null;
+  }
+
+  /** For a terminating mounter: whether another one is active or waits to be. */
   boolean hasOtherMounter() throws IOException {
     // In this order, because a mounter becomes active before it stops waiting.
-    return !canLock(WAITING, false) || !canLock(ACTIVE, true);
+    return !canLock(WAITING, false) || (active == null && !canLock(ACTIVE, true));
   }
 
   private boolean canLock(int offset, boolean shared) throws IOException {

@@ -83,6 +83,22 @@ final class NodeMounts {
     NodeCommandRunner.run("umount", "-i", "-c", "-l", mount.point());
   }
 
+  /**
+   * Detaches the kubelet's bind mounts for a pod's {@code subPath}s in a dead mount. The kubelet
+   * cannot replace them, but creates missing ones when a container starts.
+   *
+   * @param published the mount at {@code POD/volumes/kubernetes.io~csi/VOLUME/mount}
+   */
+  static void detachSubPaths(MountTable.MountEntry published) throws IOException {
+    Path subPaths = published.point().resolve("../../../../volume-subpaths").normalize();
+    for (Path relative : MountTable.below(subPaths)) {
+      MountTable.MountEntry entry = MountTable.at(subPaths.resolve(relative)).orElse(null);
+      if (entry != null && entry.device().equals(published.device())) {
+        detach(entry);
+      }
+    }
+  }
+
   /** Bind-mounts a mount at another path, with all its flags. */
   static void bind(Path source, Path target, boolean readOnly) throws IOException {
     if (!readOnly) {

@@ -86,6 +86,7 @@ public final class ClientsCommand extends MetaServerRequestCommand {
         .with("host", session.getHost())
         .withIf(client.hasAsker(), "address", client.getAsker().getAddress())
         .with("mount_point", session.getMountPoint())
+        .withIf(!session.getCsiVolume().isEmpty(), "csi_volume", session.getCsiVolume())
         .with("pid", session.getPid())
         .with("read_only", session.getReadOnly())
         .withIf(reportsVersion, "version", session.getVersion())
@@ -129,7 +130,8 @@ public final class ClientsCommand extends MetaServerRequestCommand {
           client.getFileSystem(),
           session.getHost(),
           known.getOrDefault("address", "-"),
-          session.getMountPoint() + (session.getReadOnly() ? " (ro)" : ""),
+          known.getOrDefault("csi_volume", session.getMountPoint())
+              + (session.getReadOnly() ? " (ro)" : ""),
           session.getPid(),
           known.getOrDefault("version", "earlier"),
           known.getOrDefault("token_id", "-")

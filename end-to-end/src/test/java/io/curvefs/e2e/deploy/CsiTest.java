@@ -13,8 +13,12 @@ import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.localcluster.LocalClusterArguments;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.grpc.Status;
 import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -35,6 +39,8 @@ class CsiTest {
   /** Root with the capabilities for files that a container has by default. */
   private static final String ROOT = "--bounding-set -all,+chown,+dac_override,+fowner,+fsetid";
 
+  private static final String METRICS = "127.0.0.1:" + FreePorts.one();
+
   private static String fileSystem;
   private static String token;
   private static KubeNode node;
@@ -47,7 +53,7 @@ class CsiTest {
     fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
     token = newToken("--fs", fileSystem);
     node = new KubeNode(SharedCluster.get());
-    mounter = node.startMounter();
+    mounter = startMounter();
     driver = node.startDriver();
     kubelet = new Kubelet(node, token);
   }
@@ -56,6 +62,31 @@ class CsiTest {
   static void stop() {
     kubelet.close();
     node.close();
+  }
+
+  private static KubeNode.Container startMounter() throws IOException {
+    return node.startMounter("--handover-wait=3600", "--metrics", METRICS);
+  }
+
+  /** Waits until the mounter's endpoint reports a series of a volume with a value. */
+  static void awaitMetric(String address, Kubelet.Claim claim, String series, double value) {
+    Await.until(
+        series + " of " + claim.id(),
+        SOON,
+        () -> {
+          try (InputStream page =
+              URI.create("http://" + address + "/metrics").toURL().openStream()) {
+            return new String(page.readAllBytes(), StandardCharsets.UTF_8)
+                .lines()
+                .filter(
+                    line ->
+                        line.startsWith(series) && line.contains("volume=\"" + claim.id() + "\"}"))
+                .anyMatch(
+                    line -> Double.parseDouble(line.substring(line.lastIndexOf(' '))) == value);
+          } catch (IOException e) {
+            return false; // the endpoint is moving to another mounter
+          }
+        });
   }
 
   private static String newToken(String... options) {
@@ -233,7 +264,8 @@ class CsiTest {
   void a_dead_mount_is_staged_anew_when_it_is_published_again() throws IOException {
     Kubelet.Claim claim = kubelet.stage(create("pvc-3", MIB));
     Path target = kubelet.publish(claim, false);
-    node.runPod(target, "echo before > file").ok();
+    node.runPod(target, "echo before > file; mkdir sub").ok();
+    Path subPath = kubelet.bindSubPath(target, "sub");
 
     assertThat(mounter.others().get().flatMap(process -> KubeNode.arguments(process).stream()))
         .isNotEmpty()
@@ -243,7 +275,10 @@ class CsiTest {
 
     killMount(claim);
     assertThat(node.run("cat", target.resolve("file")).err()).contains("not connected");
+    awaitMetric(METRICS, claim, "curvefs_csi_mount_up", 0);
+    assertThat(node.mounts()).containsKey(subPath);
     kubelet.publish(claim, target, false);
+    assertThat(node.mounts()).doesNotContainKey(subPath);
     assertThat(node.runPod(target, "cat file").ok().out()).isEqualTo("before\n");
 
     killMount(claim);
@@ -319,7 +354,7 @@ class CsiTest {
   }
 
   /** Starts a pod that reads and writes through open files and new ones, and exits on any error. */
-  private static KubeNode.Container startJob(Path target) throws IOException {
+  static KubeNode.Container startJob(KubeNode on, Path target) throws IOException {
     String script =
         """
         exec 3>> rounds 4< rounds
@@ -330,10 +365,10 @@ class CsiTest {
           echo round; sleep 0.1
         done
         """;
-    return node.startPod(target, "round", script);
+    return on.startPod(target, "round", script);
   }
 
-  private static void assertProgress(KubeNode.Container pod) {
+  static void assertProgress(KubeNode.Container pod) {
     long rounds = pod.log().lines().count();
     Await.until(
         "more rounds", SOON, () -> pod.log().lines().count() > rounds + 2 || !pod.init().isAlive());
@@ -345,13 +380,17 @@ class CsiTest {
   void a_pod_keeps_running_while_the_mounter_is_replaced_and_a_worker_crashes() throws IOException {
     Kubelet.Claim claim = kubelet.stage(create("pvc-8", MIB), "writeback");
     Path target = kubelet.publish(claim, false);
-    KubeNode.Container writer = startJob(target);
+    KubeNode.Container writer = startJob(node, target);
 
     KubeNode.Container old = mounter;
-    mounter = node.startMounter();
+    old.beginTermination();
+    old.init().destroy(); // as after a kubelet restart
+    kubelet.publish(claim, target, false);
+    awaitMetric(METRICS, claim, "curvefs_csi_mount_up", 1);
+    mounter = startMounter();
     Await.until("the new mounter's readiness", SOON, () -> Files.exists(node.readyFile()));
     assertThat(old.processes(claim.staging())).isEmpty();
-    old.stop();
+    old.awaitEnd();
     assertProgress(writer);
     writer.kill();
 
@@ -367,6 +406,20 @@ class CsiTest {
     Mount.awaitEnd(crashed);
     assertProgress(reader);
     reader.kill();
+    awaitMetric(METRICS, claim, "curvefs_restarts_total{cause=\"crash\"", 1);
+    Await.until(
+        "the crash in the container's log",
+        SOON,
+        () ->
+            mounter
+                .log()
+                .lines()
+                .anyMatch(
+                    line ->
+                        line.startsWith("[" + claim.id() + "] ")
+                            && line.contains("killed by signal 9")));
+    assertThat(SharedCluster.get().run(List.of("clients", fileSystem)).ok().out())
+        .contains(claim.id());
 
     kubelet.release(claim, target);
     assertThat(node.mounts()).doesNotContainKeys(claim.staging(), target);
@@ -383,7 +436,7 @@ class CsiTest {
     Kubelet.Claim drained = kubelet.stage(create("pvc-11", MIB), "norestart");
     Path target = kubelet.publish(movable, false);
     Path fixedTarget = kubelet.publish(fixed, false);
-    List<KubeNode.Container> pods = List.of(startJob(target), startJob(fixedTarget));
+    List<KubeNode.Container> pods = List.of(startJob(node, target), startJob(node, fixedTarget));
 
     KubeNode.Container stuck = node.startMounter();
     Await.until(
@@ -423,6 +476,13 @@ class CsiTest {
         List.of("csi", "--endpoint", "/dev/null/csi", "--meta", SharedCluster.get().addresses());
     Map.of(
             List.of("--handover-dir", "/dev/null/run"), "for the role mounter",
+            List.of("--role", "mounter", "--memory", "1G"), "--memory needs --handover-dir",
+            List.of("--role=mounter", "--handover-dir=/dev/null/run", "--memory=x"),
+                "is not a size",
+            List.of("--role=mounter", "--handover-dir=/dev/null/run", "--metrics=9567"),
+                "not HOST:PORT",
+            List.of("--role=mounter", "--handover-dir=/dev/null/run", "--handover-wait=-1"),
+                "negative",
             List.of("--role", "mounter", "--ready-file", "ready"), "needs --handover-dir")
         .forEach(
             (options, message) ->
@@ -459,7 +519,7 @@ class CsiTest {
 
     mounter.stop();
     assertThat(node.mounts()).doesNotContainKeys(one.staging(), other.staging());
-    mounter = node.startMounter();
+    mounter = startMounter();
     kubelet.publish(one, target, false);
     assertThat(node.runPod(target, "cat file").ok().out()).isEqualTo("killed\nstopped\n");
     kubelet.release(one, target);

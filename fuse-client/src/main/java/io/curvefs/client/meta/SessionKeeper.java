@@ -442,6 +442,7 @@ final class SessionKeeper implements AutoCloseable {
                             .setHost(description.getHost())
                             .setPid(description.getPid())
                             .setVersion(description.getVersion())
+                            .setCsiVolume(description.getCsiVolume())
                             .setCrashes(state.crashes())
                             .setUpgrades(state.upgrades()))),
         deadline);

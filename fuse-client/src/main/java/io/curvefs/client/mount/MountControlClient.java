@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.runtime.libc.Errno;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -9,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.zip.GZIPInputStream;
 
 /**
  * A handle through which commands control a mount on this host, using extended attributes of its
@@ -140,6 +142,14 @@ public final class MountControlClient {
       values.put(line.substring(0, blank), Double.parseDouble(line.substring(blank + 1)));
     }
     return values;
+  }
+
+  /** Returns the metrics in the Prometheus text format. Needs CAP_SYS_ADMIN. */
+  public String prometheusPage() throws IOException {
+    try (GZIPInputStream page =
+        new GZIPInputStream(new ByteArrayInputStream(channel.get(MountControlHandler.METRICS)))) {
+      return new String(page.readAllBytes(), StandardCharsets.UTF_8);
+    }
   }
 
   /** Returns the write-back backlog, or empty if the mount has no journal. */

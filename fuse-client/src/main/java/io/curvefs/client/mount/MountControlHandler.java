@@ -7,8 +7,11 @@ import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.MeterValues;
-import io.micrometer.core.instrument.MeterRegistry;
+import io.curvefs.runtime.metrics.MetricsEndpoint;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,7 +48,7 @@ final class MountControlHandler implements ControlXattrs {
   private final String bucket;
   private final String accessLog;
 
-  private final MeterRegistry registry;
+  private final PrometheusMeterRegistry registry;
   private final UploadBacklog backlog;
   private final MountControlAuthorizer authorizer;
   private final ControlXattrs warmup;
@@ -79,7 +82,7 @@ final class MountControlHandler implements ControlXattrs {
   MountControlHandler(
       String bucket,
       String accessLog,
-      MeterRegistry registry,
+      PrometheusMeterRegistry registry,
       UploadBacklog backlog,
       MountControlAuthorizer authorizer,
       ControlXattrs warmup,
@@ -126,6 +129,13 @@ final class MountControlHandler implements ControlXattrs {
         MeterValues.of(registry)
             .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
         yield ByteString.copyFromUtf8(text.toString());
+      }
+      case METRICS -> {
+        ByteString.Output page = ByteString.newOutput();
+        try (GZIPOutputStream gzip = new GZIPOutputStream(page)) {
+          gzip.write(MetricsEndpoint.page(registry).getBytes(StandardCharsets.UTF_8));
+        }
+        yield page.toByteString();
       }
       case WRITEBACK -> {
         backlog.expedite(); // umount polls until the backlog is empty; stats reads it once

@@ -58,6 +58,9 @@ import org.slf4j.LoggerFactory;
 
 /** Runs the worker of one mount, from startup with its options to shutdown. */
 public final class MountProcess implements AutoCloseable {
+  /** The environment variable in which the CSI driver names the volume of a mount. */
+  public static final String CSI_VOLUME_VARIABLE = "CURVEFS_CSI_VOLUME";
+
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
   private static final Duration BUFFER_WAIT_MARGIN = Duration.ofSeconds(10);
@@ -359,6 +362,7 @@ public final class MountProcess implements AutoCloseable {
         Session.newBuilder()
             .setHost(hostName())
             .setMountPoint(mountPoint.toString())
+            .setCsiVolume(System.getenv().getOrDefault(CSI_VOLUME_VARIABLE, ""))
             .setPid(ProcessHandle.current().pid())
             .setReadOnly(options.readOnly())
             .build();

@@ -28,6 +28,12 @@ public interface ControlXattrs {
    */
   String TREE_ADMIN_TICKET = "trusted.curvefs.tree.ticket";
 
+  /**
+   * The mount's Prometheus page, compressed with gzip. For the trusted namespace the kernel needs
+   * no attributes of the inode, so it can be read while the metaservers are down.
+   */
+  String METRICS = "trusted.curvefs.metrics";
+
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
     /** The uid and gid of a caller that a mount with the option idmap cannot identify. */

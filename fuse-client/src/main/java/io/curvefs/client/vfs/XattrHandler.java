@@ -42,6 +42,7 @@ public final class XattrHandler {
     boolean isRoot = inode.equals(options.root());
     return text.startsWith(ControlXattrs.TREE_PREFIX)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
+        || (isRoot && text.equals(ControlXattrs.METRICS))
         || text.startsWith(isRoot ? ControlXattrs.PREFIX : ControlXattrs.ANY_INODE_PREFIX);
   }
 

@@ -107,6 +107,7 @@ final class SessionLeases {
         .setHost(worker.getHost())
         .setPid(worker.getPid())
         .setVersion(worker.getVersion())
+        .setCsiVolume(worker.getCsiVolume())
         .build();
   }
 

@@ -35,6 +35,12 @@ public final class MetricsEndpoint implements AutoCloseable {
   private final HostPort address;
   private final ExecutorService thread;
 
+  /** Produces the page for each request. It must return well within 5 s. */
+  @FunctionalInterface
+  public interface PageSource {
+    String page() throws IOException;
+  }
+
   private MetricsEndpoint(HttpServer server, HostPort address, ExecutorService thread) {
     this.server = server;
     this.address = address;
@@ -50,6 +56,14 @@ public final class MetricsEndpoint implements AutoCloseable {
    */
   public static MetricsEndpoint start(
       HostPort listen, PrometheusMeterRegistry registry, String option) throws IOException {
+    MetricsEndpoint endpoint = start(listen, () -> page(registry), option);
+    Gauge.builder("curvefs.metrics.port", endpoint.address()::port).register(registry);
+    return endpoint;
+  }
+
+  /** Starts an endpoint for metrics that are not in a registry of this process. */
+  public static MetricsEndpoint start(HostPort listen, PageSource source, String option)
+      throws IOException {
     InetSocketAddress local = listen.resolve();
     if (local.isUnresolved()) {
       throw new IOException(option + "=" + listen + ": unknown host name");
@@ -66,26 +80,25 @@ public final class MetricsEndpoint implements AutoCloseable {
     ExecutorService thread =
         Executors.newSingleThreadExecutor(new DefaultThreadFactory("metrics", true));
     server.setExecutor(thread);
-    server.createContext("/", exchange -> handle(exchange, registry));
+    server.createContext("/", exchange -> handle(exchange, source));
     server.start();
     int port = server.getAddress().getPort();
-    Gauge.builder("curvefs.metrics.port", () -> port).register(registry);
     return new MetricsEndpoint(server, new HostPort(listen.host(), port), thread);
   }
 
-  private static void handle(HttpExchange exchange, PrometheusMeterRegistry registry)
-      throws IOException {
+  /** Returns the page that an endpoint serves for a registry. */
+  public static String page(PrometheusMeterRegistry registry) {
+    return PrometheusPageDecorator.decorate(registry.scrape(), ProcessLabels.of(registry));
+  }
+
+  private static void handle(HttpExchange exchange, PageSource source) throws IOException {
     try (exchange) {
       if (!exchange.getRequestURI().getPath().equals(PATH)) {
         reply(exchange, 404, "text/plain", "the metrics are at " + PATH + "\n");
       } else if (!exchange.getRequestMethod().equals("GET")) {
         reply(exchange, 405, "text/plain", "metrics are read-only: use GET " + PATH + "\n");
       } else {
-        reply(
-            exchange,
-            200,
-            TEXT_FORMAT,
-            PrometheusPageDecorator.decorate(registry.scrape(), ProcessLabels.of(registry)));
+        reply(exchange, 200, TEXT_FORMAT, source.page());
       }
     }
   }

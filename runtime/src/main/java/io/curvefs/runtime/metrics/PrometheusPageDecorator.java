@@ -1,11 +1,15 @@
 package io.curvefs.runtime.metrics;
 
 import io.micrometer.core.instrument.Tag;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /** Adds help texts and labels to a page in the Prometheus text format 0.0.4. Pure. */
-final class PrometheusPageDecorator {
+public final class PrometheusPageDecorator {
   private static final String HELP = "# HELP ";
   private static final String LABELLED = ProcessLabels.METER.replace('.', '_') + "{";
 
@@ -32,6 +36,34 @@ final class PrometheusPageDecorator {
       completed.append('\n');
     }
     return completed.toString();
+  }
+
+  /**
+   * Merges the pages of several processes. As the format requires, each metric has one header,
+   * followed by all its series.
+   *
+   * @param pages by the value that their series get for the label
+   */
+  public static String merge(String labelName, Map<String, String> pages) {
+    Map<String, StringBuilder> metrics = new TreeMap<>();
+    Set<String> headers = new HashSet<>();
+    pages.forEach(
+        (value, page) -> {
+          String label = label(Tag.of(labelName, value));
+          StringBuilder metric = new StringBuilder();
+          for (String line : page.split("\n", 0)) {
+            if (line.startsWith("# ")) {
+              String[] words = line.split(" ", 4); // #, HELP or TYPE, the metric's name, the rest
+              metric = metrics.computeIfAbsent(words[2], name -> new StringBuilder());
+              if (headers.add(words[1] + words[2])) {
+                metric.append(line).append('\n');
+              }
+            } else {
+              metric.append(labelled(line, label)).append('\n');
+            }
+          }
+        });
+    return String.join("", metrics.values());
   }
 
   /** A meter that has a description keeps it. */
