@@ -22,9 +22,9 @@ import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.security.cert.CertificateException;
 import java.time.Duration;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -35,8 +35,11 @@ import org.jspecify.annotations.Nullable;
  * The connection to one server. Connects on demand and matches replies to requests. Thread-safe.
  */
 final class RpcConnection {
-  /** Interval of the timeout check, and thus the maximum delay in detecting a timeout. */
-  private static final int SWEEP_MILLIS = 50;
+  /** How often a connection is checked for being dead or unusable. */
+  private static final int SWEEPS_PER_IDLE_TIMEOUT = 4;
+
+  /** Lets a reply arrive that the server sent at the request's deadline. */
+  private static final int REPLY_GRACE_MILLIS = 50;
 
   /**
    * Time allowed for the first handshake with a server, even if the request's timeout is shorter.
@@ -321,8 +324,20 @@ final class RpcConnection {
       return;
     }
     replies.isSetupComplete = isSetupComplete;
-    Deadline deadline = Deadline.in(Duration.ofMillis(frame.timeoutMillis()));
-    replies.waiting.put(frame.id(), new PendingRequest(reply, deadline));
+    replies.waiting.put(frame.id(), reply);
+    try {
+      Future<?> timeout =
+          channel
+              .eventLoop()
+              .schedule(
+                  () -> replies.timeOut(frame.id()),
+                  (long) frame.timeoutMillis() + REPLY_GRACE_MILLIS,
+                  TimeUnit.MILLISECONDS);
+      reply.whenComplete((message, failure) -> timeout.cancel(false));
+    } catch (RejectedExecutionException e) {
+      replies.failAll(); // the client was closed
+      return;
+    }
     channel.writeAndFlush(frame);
     if (!channel.isActive()) {
       replies.failAll(); // the connection broke before the reply was registered
@@ -343,12 +358,10 @@ final class RpcConnection {
     }
   }
 
-  /** A request that awaits its reply. */
-  private record PendingRequest(CompletableFuture<MessageLite> reply, Deadline deadline) {}
-
   /** Tracks the in-flight requests of one connection and completes them with their replies. */
   private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
-    final ConcurrentHashMap<Long, PendingRequest> waiting = new ConcurrentHashMap<>();
+    final ConcurrentHashMap<Long, CompletableFuture<MessageLite>> waiting =
+        new ConcurrentHashMap<>();
     private @Nullable Future<?> sweep;
 
     /** Whether connection setup is complete, so that the requests come from callers. */
@@ -361,7 +374,7 @@ final class RpcConnection {
     private boolean isSuspect;
 
     /** How long that has been so. Counted in sweeps, which excludes pauses of this process. */
-    private long suspectMillis;
+    private long suspectSweeps;
 
     /** The fingerprint of the server's key; null unless this connection has authenticated. */
     volatile @Nullable ByteString serverKey;
@@ -373,11 +386,12 @@ final class RpcConnection {
 
     @Override
     public void channelActive(ChannelHandlerContext context) {
+      long nanos = idleTimeout.toNanos() / SWEEPS_PER_IDLE_TIMEOUT;
       sweep =
           context
               .executor()
               .scheduleWithFixedDelay(
-                  () -> failOverdue(context), SWEEP_MILLIS, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
+                  () -> closeIfDead(context), nanos, nanos, TimeUnit.NANOSECONDS);
     }
 
     @Override
@@ -387,14 +401,14 @@ final class RpcConnection {
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, RpcFrame frame) {
-      PendingRequest pending = waiting.remove(frame.id());
+      CompletableFuture<MessageLite> pending = waiting.remove(frame.id());
       if (pending == null) {
         return; // the request has already timed out
       }
       if (frame.body() instanceof RefusalMessage refusal) {
-        pending.reply.completeExceptionally(RpcErrors.wrap(toException(context, refusal)));
+        pending.completeExceptionally(RpcErrors.wrap(toException(context, refusal)));
       } else {
-        pending.reply.complete(frame.body());
+        pending.complete(frame.body());
       }
     }
 
@@ -433,16 +447,14 @@ final class RpcConnection {
       context.close();
     }
 
-    private void failOverdue(ChannelHandlerContext context) {
-      suspectMillis = isSuspect ? suspectMillis + SWEEP_MILLIS : 0;
-      boolean silent = suspectMillis >= idleTimeout.toMillis();
-      for (Map.Entry<Long, PendingRequest> each : waiting.entrySet()) {
-        PendingRequest pending = each.getValue();
-        if (pending.deadline.hasPassed()) {
-          isSuspect = true;
-          fail(each.getKey(), "request to " + address + " timed out");
-        }
-      }
+    void timeOut(long id) {
+      isSuspect |= waiting.containsKey(id);
+      fail(id, "request to " + address + " timed out");
+    }
+
+    private void closeIfDead(ChannelHandlerContext context) {
+      suspectSweeps = isSuspect ? suspectSweeps + 1 : 0;
+      boolean silent = suspectSweeps >= SWEEPS_PER_IDLE_TIMEOUT;
       if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(context.channel()))) {
         context.close();
       }
@@ -459,9 +471,9 @@ final class RpcConnection {
     }
 
     private void fail(Long id, String why) {
-      PendingRequest pending = waiting.remove(id);
+      CompletableFuture<MessageLite> pending = waiting.remove(id);
       if (pending != null) {
-        pending.reply.completeExceptionally(new ErrorCodeException(ErrorCode.TIMED_OUT, why));
+        pending.completeExceptionally(new ErrorCodeException(ErrorCode.TIMED_OUT, why));
       }
     }
   }
