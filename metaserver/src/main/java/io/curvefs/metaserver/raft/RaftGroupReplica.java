@@ -24,7 +24,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -50,7 +49,7 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
   private final Executor callbackExecutor;
   private final Runnable whenClosed;
   private final ProposalGate gate = new ProposalGate();
-  private final AtomicInteger pendingBarriers = new AtomicInteger();
+  private final ReadBarrierBatcher barriers;
 
   /** The latest membership change that this server has started. */
   @GuardedBy("this")
@@ -75,6 +74,7 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
     this.node = node;
     this.callbackExecutor = callbackExecutor;
     this.whenClosed = whenClosed;
+    this.barriers = new ReadBarrierBatcher(this::readIndex, callbackExecutor);
   }
 
   public RaftGroupId id() {
@@ -165,9 +165,22 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
    * acknowledged.
    */
   public CompletableFuture<@Nullable Void> readBarrier() {
-    if (machine.isLeader() && isAlone()) {
-      return CompletableFuture.completedFuture(null);
-    }
+    return readBarrier(barrierMark());
+  }
+
+  /** Like a {@link #readBarrier()} requested at the mark. It is free if one has passed since. */
+  public CompletableFuture<@Nullable Void> readBarrier(long mark) {
+    return machine.isLeader() && isAlone()
+        ? CompletableFuture.completedFuture(null)
+        : barriers.barrier(mark);
+  }
+
+  /** Marks the present for {@link #readBarrier(long)}. */
+  public long barrierMark() {
+    return barriers.mark();
+  }
+
+  private CompletableFuture<@Nullable Void> readIndex() {
     CompletableFuture<@Nullable Void> passed = new CompletableFuture<>();
     node.readIndex(
         NO_CONTEXT,
@@ -178,14 +191,12 @@ public final class RaftGroupReplica<O> implements AutoCloseable {
             callbackExecutor.execute(() -> completeBarrier(status, passed));
           }
         });
-    pendingBarriers.incrementAndGet();
-    passed.whenComplete((done, failure) -> pendingBarriers.decrementAndGet());
     return passed;
   }
 
   /** Returns the number of read barriers that have not completed. */
   public int pendingBarriers() {
-    return pendingBarriers.get();
+    return barriers.pending();
   }
 
   /** Returns the number of this server's proposals that have no outcome yet. */

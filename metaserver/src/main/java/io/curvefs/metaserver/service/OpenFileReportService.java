@@ -101,20 +101,24 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
     if (renewal.renewed()) {
       reply.setLeaseMillis((int) leases.periods().metadata().toMillis());
     }
-    return group
-        .barrier(leadership)
+    // The barrier follows the wait, so that all polls that were held meanwhile share one.
+    long mark = group.raft().barrierMark();
+    CompletableFuture<?> wait =
+        renewal.isNew() // the session is waiting for its new lease
+            ? CompletableFuture.completedFuture(null)
+            : leases
+                .awaitRecall(session)
+                .completeOnTimeout(
+                    null,
+                    Math.min(waitMillis, leases.periods().pollMillisMax()),
+                    TimeUnit.MILLISECONDS);
+    return wait.thenCompose(
+            waited ->
+                group.leadership() == leadership
+                    ? group.raft().readBarrier(mark)
+                    : CompletableFuture.completedFuture(null))
         .thenCompose(
-            passed ->
-                renewal.isNew() // the session is waiting for its new lease
-                    ? CompletableFuture.completedFuture(null)
-                    : leases
-                        .awaitRecall(session)
-                        .completeOnTimeout(
-                            null,
-                            Math.min(waitMillis, leases.periods().pollMillisMax()),
-                            TimeUnit.MILLISECONDS))
-        .thenCompose(
-            waited -> {
+            passed -> {
               // the new leader is waiting for this session's report
               if (group.leadership() != leadership) {
                 return CompletableFuture.failedFuture(new NotLeaderException(null));
