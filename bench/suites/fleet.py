@@ -24,7 +24,13 @@ LIVENESS = "HEARTBEAT", "KEEP_OPEN", "polls"
 LEASE_SECONDS = 10
 UNLEASED_SECONDS = 4  # a directory is not leased for a while after a change
 C1_ONLY = "-XX:TieredStopAtLevel=1"
-JAVA_FLAGS = "-XX:+UseParallelGC", "-XX:+ExitOnOutOfMemoryError", "-Xss512k", "-XX:ReservedCodeCacheSize=128m"
+JAVA_FLAGS = (
+    "-XX:+UseParallelGC",
+    "-XX:+ExitOnOutOfMemoryError",
+    "-Xss512k",
+    "-XX:ReservedCodeCacheSize=128m",
+    "-XX:SoftRefLRUPolicyMSPerMB=1",  # each host keeps directory pages for as long as the shared heap has room
+)
 
 
 def add_options(parser: Parser) -> None:
@@ -53,7 +59,7 @@ class Driver:
     """A JVM that runs some of the hosts."""
 
     def __init__(self, host: Host, cluster: Cluster, java: list[str], hosts: range) -> None:
-        path, heap = host.directory("driver") / "socket", 256 + 6 * len(hosts)
+        path, heap = host.directory("driver") / "socket", 256 + 10 * len(hosts)
         program = *java, *JAVA_FLAGS, f"-Xms{heap}m", f"-Xmx{heap}m", "io.curvefs.client.fleet.FleetDriver"
         arguments = path, f"{cluster.address}/{FILE_SYSTEM}", cluster.mount_options, hosts.start, len(hosts)
         with socket.create_server(str(path), family=socket.AF_UNIX) as listener:

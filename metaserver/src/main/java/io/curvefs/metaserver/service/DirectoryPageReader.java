@@ -12,6 +12,8 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.WallClock;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -33,6 +35,16 @@ final class DirectoryPageReader {
   /** The heap that an entry takes beyond its encoded size. */
   private static final int ENTRY_OVERHEAD_BYTES = 200;
 
+  /** A directory that changed more recently may be a checkpoint rather than a dataset. */
+  private static final long RECENT_SECONDS = 600;
+
+  /** This many listings of such a directory get attributes that they may not use. */
+  private static final int RECENT_LISTINGS_MAX = 16;
+
+  private static final int RECENT_DIRECTORIES_MAX = 1024;
+
+  private record DirectoryVersion(int fileSystem, long inode, long version) {}
+
   private record PageKey(
       int fileSystem, long directory, ByteString after, int limit, boolean withInodes) {}
 
@@ -45,6 +57,15 @@ final class DirectoryPageReader {
 
   @GuardedBy("this")
   private long cachedBytes;
+
+  @GuardedBy("this")
+  private final Map<DirectoryVersion, Integer> recentListings = new HashMap<>();
+
+  private final WallClock clock;
+
+  DirectoryPageReader(WallClock clock) {
+    this.clock = clock;
+  }
 
   /**
    * Reads a page.
@@ -65,7 +86,8 @@ final class DirectoryPageReader {
         list.getNamesOnly()
             || (list.getAttributesOptional()
                 && directory.getEntries() > limit
-                && !tryLease.getAsBoolean());
+                && (isRecentAndWidelyListed(namespace, directory, list)
+                    || !tryLease.getAsBoolean()));
     PageKey key =
         new PageKey(namespace.fileSystem(), list.getInode(), list.getAfter(), limit, !namesOnly);
     if (Math.min(limit, directory.getEntries()) < CACHED_ENTRIES_MIN) {
@@ -83,6 +105,25 @@ final class DirectoryPageReader {
     long overhead = (reply.getEntriesCount() + 1L) * ENTRY_OVERHEAD_BYTES + key.after.size();
     put(key, new CachedPage(reply, appliedIndex, reply.getSerializedSize() + overhead));
     return reply;
+  }
+
+  /**
+   * Counts the listing. Every host lists a new checkpoint but uses only its own shards, so
+   * attributes for all would cost hosts times shards, and as many leases to recall when it is
+   * deleted.
+   */
+  private synchronized boolean isRecentAndWidelyListed(
+      NamespaceRows namespace, Inode directory, ListDirectory list) {
+    if (clock.now().getSeconds() - directory.getCtime().getSeconds() > RECENT_SECONDS) {
+      return false;
+    }
+    if (recentListings.size() >= RECENT_DIRECTORIES_MAX) {
+      recentListings.clear();
+    }
+    DirectoryVersion key =
+        new DirectoryVersion(namespace.fileSystem(), list.getInode(), directory.getVersion());
+    return recentListings.merge(key, list.getAfter().isEmpty() ? 1 : 0, Integer::sum)
+        > RECENT_LISTINGS_MAX;
   }
 
   private static ReadReply scan(NamespaceRows namespace, Inode directory, PageKey key) {

@@ -12,6 +12,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
@@ -51,7 +52,7 @@ public final class NamespaceService {
     SessionAdmission admission = new SessionAdmission(liveSessions);
     this.reads =
         new NamespaceReadService(
-            new DirectoryPageReader(),
+            new DirectoryPageReader(WallClock.SYSTEM),
             admission,
             new SpaceQueryService(readers, checkers),
             readers,

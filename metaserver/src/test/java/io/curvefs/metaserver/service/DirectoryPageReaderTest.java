@@ -13,13 +13,16 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
+import java.time.Instant;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class DirectoryPageReaderTest {
   private final MemoryRows rows = new MemoryRows();
-  private final DirectoryPageReader reader = new DirectoryPageReader();
+  private Instant now = Instant.EPOCH;
+  private final DirectoryPageReader reader = new DirectoryPageReader(() -> WallClock.of(now));
 
   private void apply(int index, int directoryVersion) {
     WriteSet changes = new WriteSet(rows);
@@ -60,6 +63,18 @@ class DirectoryPageReaderTest {
     assertThat(read(256, true, true)).isNotEqualTo(attributes);
     apply(3, 2);
     assertThat(read(256, true, false)).isNotEqualTo(names);
+  }
+
+  @Test
+  void a_recent_directory_that_many_hosts_list_omits_optional_attributes()
+      throws ErrorCodeException {
+    apply(1, 1);
+    for (int host = 0; host < 100; host++) {
+      assertThat(read(256, true, true).getNamesOnly()).isEqualTo(host >= 16);
+    }
+    assertThat(read(256, false, true).getNamesOnly()).isFalse();
+    now = now.plusSeconds(601);
+    assertThat(read(256, true, true).getNamesOnly()).isFalse();
   }
 
   @Test
