@@ -500,11 +500,10 @@ class CsiTest {
     Path target = kubelet.publish(one, false);
     List<ProcessHandle> mount = mounter.processes(one.staging());
 
+    int logged = mounter.log().length();
     mounter.processes("mounter").forEach(ProcessHandle::destroyForcibly);
     Await.until(
-        "its second start",
-        SOON,
-        () -> mounter.log().lines().filter(line -> line.startsWith("serving CSI")).count() == 2);
+        "its second start", SOON, () -> mounter.log().substring(logged).contains("serving CSI"));
     kubelet.publish(one, target, false);
     assertThat(mounter.processes(one.staging())).isEqualTo(mount);
 
