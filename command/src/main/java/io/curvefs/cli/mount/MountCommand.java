@@ -29,9 +29,12 @@ import picocli.CommandLine.Spec;
  */
 @Command(
     name = "mount",
-    description =
-        "Mount a file system. Also available as mount.curvefs, 'mount -t curvefs' and in"
-            + " fstab.",
+    description = {
+      "Mount a file system. Also available as mount.curvefs, 'mount -t curvefs' and in fstab.",
+      "With '-- COMMAND...' after the other arguments, run the command, forward signals to it, and"
+          + " unmount when it has exited. The exit status is the command's, 32 if the mount"
+          + " failed, or 74 if data could not be saved."
+    },
     footerHeading = "%nMount options (-o) and their defaults:%n")
 public final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);
@@ -111,6 +114,9 @@ public final class MountCommand implements Callable<Integer> {
     }
     if (!foreground) {
       mount.redirectStandardOutput();
+    }
+    if (CommandLifetime.appliesToThisProcess()) {
+      return CommandLifetime.serve(mount);
     }
     mount.serve();
     return 0;

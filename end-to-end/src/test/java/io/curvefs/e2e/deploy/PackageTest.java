@@ -19,7 +19,7 @@ class PackageTest {
       """
       mkdir -p 'a b'/{bin,libexec} && cd 'a b'
       cp "$checkout"/bin/{curvefs,mount.curvefs} "$checkout"/packaging/bin/* bin
-      cp "$checkout"/libexec/{*.sh,*.json,supervise-mount} libexec
+      cp "$checkout"/libexec/{*.sh,*.json,supervise-mount,mount-for-command} libexec
       echo java/lang/Object > libexec/classes.txt
       jars=$CURVEFS_LIB
       unset CURVEFS_LIB

@@ -96,12 +96,15 @@ public final class MountProcess implements AutoCloseable {
   private final UnmountFlusher finalFlush;
   private final Vfs vfs;
   private final MountWarmupController warmup;
+  private final CountDownLatch unmounted = new CountDownLatch(1);
   private final CountDownLatch ended = new CountDownLatch(1);
 
   /**
    * Whether the backlog stays in the write-back journal at shutdown, for the next mount to upload.
    */
   private volatile boolean leaveBacklog;
+
+  private volatile boolean hasSavedAll;
 
   /**
    * Mounts the file system or continues an inherited mount, which is serving requests when this
@@ -320,7 +323,10 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void flushAll() {
-    data.flushAll().forEach(why -> log.error("dirty data was lost in the final flush: {}", why));
+    for (String why : data.flushAll()) {
+      succession.state().markLostData();
+      log.error("dirty data was lost in the final flush: {}", why);
+    }
   }
 
   private void drop(boolean memoryOnly) throws IOException {
@@ -497,19 +503,27 @@ public final class MountProcess implements AutoCloseable {
   /** Waits for the unmount, then shuts down cleanly. */
   public void serve() throws InterruptedException {
     fuse.awaitUnmounted();
+    unmounted.countDown();
     close();
   }
 
-  /**
-   * Stops the mount on SIGTERM: prevents new opens, flushes dirty data, and serves open files for a
-   * grace period. The backlog stays in the write-back journal.
-   */
+  /** Stops the mount on SIGTERM. The backlog stays in the write-back journal. */
   public void stop() throws IOException, InterruptedException {
+    leaveBacklog = true;
+    unmountAndClose();
+  }
+
+  /** Whether the mount has ended, and all data that was ever written to it is committed. */
+  public boolean hasSavedAll() {
+    return hasSavedAll;
+  }
+
+  /** Prevents new opens, flushes dirty data, serves open files for a grace period, and closes. */
+  public void unmountAndClose() throws IOException, InterruptedException {
     if (ended.getCount() == 0) {
       return;
     }
     succession.end();
-    leaveBacklog = true;
     try {
       if (!isStillMounted()) {
         log.info("{} is already unmounted; exiting", mountPoint);
@@ -520,7 +534,7 @@ public final class MountProcess implements AutoCloseable {
         }
         MountPointOperations.detach(mountPoint);
       }
-      if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
+      if (!unmounted.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
         log.warn("files of {} are still open; I/O on them will fail", mountPoint);
       }
     } finally {
@@ -543,13 +557,19 @@ public final class MountProcess implements AutoCloseable {
     }
     succession.end();
     vfs.refuseWrites();
-    finalFlush.run();
+    boolean isFlushed = finalFlush.run();
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.
     resources.remove(warmup);
     close(warmup);
     uploadBacklog();
+    boolean isUploaded =
+        data.backlog()
+            .staged()
+            .map(left -> left.blocks() == 0 && left.damaged().isEmpty())
+            .orElse(true);
     closeAll();
+    hasSavedAll = isFlushed && isUploaded && !succession.state().hasLostData();
     log.info("{} is unmounted", mountPoint);
     ended.countDown();
   }

@@ -36,6 +36,7 @@ public final class MountState {
   private static final int GENERATION_WORD = 6;
   private static final int CRASHES_WORD = 7;
   private static final int UPGRADES_WORD = 8;
+  private static final int LOST_DATA_WORD = 9;
 
   /** Why this worker was started. */
   public enum Origin {
@@ -198,6 +199,16 @@ public final class MountState {
   /** Returns the number of handovers, including the one to this worker. */
   public long upgrades() {
     return upgrades;
+  }
+
+  /** Records that data which a write had accepted is lost. */
+  public void markLostData() {
+    store.set(0, LOST_DATA_WORD, 1);
+  }
+
+  /** Whether any worker of this mount has lost data. */
+  public boolean hasLostData() {
+    return store.get(0, LOST_DATA_WORD) != 0;
   }
 
   // ---- records ----

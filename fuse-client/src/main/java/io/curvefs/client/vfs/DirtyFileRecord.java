@@ -26,6 +26,9 @@ final class DirtyFileRecord implements DurabilityListener {
   @GuardedBy("this")
   private boolean closed;
 
+  @GuardedBy("this")
+  private boolean wasDirtyAtClose;
+
   /** The highest end offset of a write since the last truncate. */
   @GuardedBy("this")
   private long writtenEnd;
@@ -71,6 +74,9 @@ final class DirtyFileRecord implements DurabilityListener {
 
   @Override
   public synchronized void onDropped() {
+    if (isDirty() || wasDirtyAtClose) {
+      state.markLostData();
+    }
     if (!closed) {
       failHandles.accept(writtenEnd); // first, so that the loss is recorded at every moment
       onDurable();
@@ -84,6 +90,7 @@ final class DirtyFileRecord implements DurabilityListener {
   /** Stops recording, after the file's last handle was released. */
   synchronized void close() {
     closed = true;
+    wasDirtyAtClose = isDirty();
     onDurable();
   }
 }

@@ -47,6 +47,7 @@ record FileHandleRecord(StateRecord record) {
       }
     }
     for (InodeId inode : lostEnds.keySet()) {
+      state.markLostData();
       log.error(
           "inode {}: data that was written but not flushed is lost with the previous worker; write,"
               + " fsync and close fail on the descriptors that were open",
