@@ -79,7 +79,8 @@ find_tmp() {
 # cgroup_directories CONTROLLER ROOT : prints this process's cgroup and its ancestors, for cgroup v1 and v2. A container may
 # see only some of them.
 cgroup_directories() {
-  local controllers path pattern root top below
+  local controllers path pattern root top below process=self
+  [ ! "$2/proc/self" -ef "$2/proc/$BASHPID" ] || process=$$ # not this subshell, unless /proc is of another pid namespace
   while IFS=: read -r _ controllers path; do
     case ,$controllers, in
       ,,) pattern=' - cgroup2 ' ;;
@@ -95,7 +96,7 @@ cgroup_directories() {
       done
       echo "$2$top"
     done < <(grep -aE "$pattern" "$2/proc/self/mountinfo" | sed 's/\\134/\\/g') # systemd's names have backslashes
-  done 2> /dev/null < "$2/proc/self/cgroup"
+  done 2> /dev/null < "$2/proc/$process/cgroup"
 }
 
 # usable_cores [ROOT] : prints the cores that this process may use, given its CPU affinity and cgroup quota.
