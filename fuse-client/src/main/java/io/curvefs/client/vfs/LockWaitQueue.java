@@ -211,8 +211,7 @@ final class LockWaitQueue implements AutoCloseable {
         continue;
       }
       // If a polling waiter was rejected, the same request from another owner that holds no locks
-      // would
-      // be rejected too.
+      // would be rejected too.
       FileLock ownerless = wait.lock.toBuilder().clearOwner().clearPid().build();
       try {
         if (wait.waiter.isInterrupted()) {

@@ -331,10 +331,9 @@ public final class MetadataRaftGroup {
   private static InodeChange begin(
       LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
     InodeChange change = leader.leases().begin(fileSystem, inodes, session);
-    if (!change.recalled().isDone()) {
-      CompletableFuture.delayedExecutor(change.maxWaitNanos(), TimeUnit.NANOSECONDS)
-          .execute(leader.leases()::expire);
-    }
+    change.scheduleExpiry(
+        (nanos, task) ->
+            CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS).execute(task));
     return change;
   }
 

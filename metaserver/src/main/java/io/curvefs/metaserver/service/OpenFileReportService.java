@@ -97,10 +97,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
       KeepOpenReply.Builder reply) {
     InodeLeaseTable leases = leadership.leases();
     InodeLeaseTable.LeaseRenewal renewal = leases.renew(session);
-    reply.setLease(renewal.lease());
-    if (renewal.renewed()) {
-      reply.setLeaseMillis((int) leases.periods().metadata().toMillis());
-    }
+    reply.setLease(renewal.lease()).setLeaseMillis((int) renewal.period().toMillis());
     // The barrier follows the wait, so that all polls that were held meanwhile share one.
     long mark = group.raft().barrierMark();
     CompletableFuture<?> wait =

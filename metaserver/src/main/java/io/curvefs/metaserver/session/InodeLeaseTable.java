@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -137,7 +138,7 @@ public final class InodeLeaseTable {
     /** When the oldest recall began that one of the holders had not acknowledged at the start. */
     long unansweredSince;
 
-    /** When the last of the holders' leases expires. They are not renewed during the recall. */
+    /** When the last of the holders' leases expires, unless it is renewed. */
     long until;
 
     LeaseRecall(long number, Collection<FileKey> files, long now) {
@@ -210,12 +211,15 @@ public final class InodeLeaseTable {
    * The result of a lease request.
    *
    * @param lease the lease number
-   * @param renewed whether the lease period restarts from the time of the request
+   * @param period how long the lease lasts from the time of the request; zero if it has expired
    * @param isNew whether the lease was just granted
    */
-  public record LeaseRenewal(long lease, boolean renewed, boolean isNew) {}
+  public record LeaseRenewal(long lease, Duration period, boolean isNew) {}
 
-  /** Grants a session a lease, or renews it unless the session has unacknowledged recalls. */
+  /**
+   * Grants or renews a session's lease. The period starts at its oldest unacknowledged recall, if
+   * any, so no recall waits for longer than one period.
+   */
   public synchronized LeaseRenewal renew(SessionId session) {
     LeaseHolder holder = holders.get(session);
     boolean isNew = holder == null;
@@ -225,11 +229,10 @@ public final class InodeLeaseTable {
       holders.put(session, holder);
       byLease.put(holder.lease, holder);
     }
-    boolean renewed = holder.recalls.isEmpty();
-    if (renewed) {
-      holder.until = nanoTime.getAsLong() + periods.metadata().toNanos();
-    }
-    return new LeaseRenewal(holder.lease, renewed, isNew);
+    long now = nanoTime.getAsLong();
+    long start = holder.recalls.isEmpty() ? now : holder.recalls.getFirst().began;
+    holder.until = start + periods.metadata().toNanos();
+    return new LeaseRenewal(holder.lease, Duration.ofNanos(Math.max(0, holder.until - now)), isNew);
   }
 
   /** Returns a timestamp, which must be taken before reading rows that are to be leased. */
@@ -498,12 +501,29 @@ public final class InodeLeaseTable {
       return recalled;
     }
 
-    /**
-     * Returns the delay after which {@link InodeLeaseTable#expire} must be called if the recalls
-     * have not completed.
-     */
-    public long maxWaitNanos() {
+    /** Returns how long the change waits for holders that send nothing more. */
+    long maxWaitNanos() {
       return maxWaitNanos;
+    }
+
+    /**
+     * Ends the leases of holders that do not acknowledge the recalls, as these leases expire.
+     *
+     * @param timer runs a task after a delay in nanoseconds
+     */
+    public void scheduleExpiry(BiConsumer<Long, Runnable> timer) {
+      if (recalled.isDone()) {
+        return;
+      }
+      timer.accept(
+          maxWaitNanos,
+          () -> {
+            expire();
+            if (!recalled.isDone()) { // a holder has renewed its lease
+              long left = began + periods.metadata().toNanos() - nanoTime.getAsLong();
+              timer.accept(Math.max(0, left), InodeLeaseTable.this::expire);
+            }
+          });
     }
 
     /** Ends the change, whether or not it was applied. Must be called exactly once. */

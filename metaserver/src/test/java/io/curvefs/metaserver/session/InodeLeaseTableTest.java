@@ -68,6 +68,39 @@ class InodeLeaseTableTest {
   }
 
   @Test
+  void a_holder_that_acknowledges_a_continuous_stream_of_recalls_keeps_its_lease() {
+    List<InodeId> files = LongStream.rangeClosed(1, 30).mapToObj(i -> new InodeId(i << 8)).toList();
+    refused(ONE, files);
+    long lease = leases.renew(ONE).lease();
+    for (InodeId file : files) {
+      long delivered = leases.pendingRecalls(ONE).number();
+      change(file); // while the acknowledgement is in transit
+      now += Duration.ofSeconds(1).toNanos();
+      leases.acknowledgeRecall(ONE, delivered);
+      assertThat(leases.renew(ONE).lease()).isEqualTo(lease);
+      leases.expire();
+    }
+    assertThat(silent).isEmpty();
+  }
+
+  @Test
+  void a_holder_that_renews_but_never_acknowledges_delays_a_change_by_one_period() {
+    refused(ONE, List.of(FILE));
+    now += Duration.ofSeconds(2).toNanos();
+    long began = now;
+    InodeLeaseTable.InodeChange change = change(FILE);
+    change.scheduleExpiry(
+        (nanos, task) -> {
+          now += nanos;
+          assertThat(leases.renew(ONE).isNew()).isFalse();
+          assertThat(change.recalled()).isNotDone();
+          task.run();
+        });
+    assertThat(change.recalled()).isDone();
+    assertThat(now - began).isEqualTo(LeasePeriods.DEFAULT.metadata().toNanos());
+  }
+
+  @Test
   void only_the_recalls_of_a_silent_holder_are_stalled() {
     Duration second = Duration.ofSeconds(1);
     refused(ONE, List.of(FILE, new InodeId(2000)));
@@ -135,8 +168,8 @@ class InodeLeaseTableTest {
     long lease = leases.renew(ONE).lease();
     InodeLeaseTable.InodeChange change = change(FILE);
     assertThat(change.maxWaitNanos()).isEqualTo(LeasePeriods.DEFAULT.metadata().toNanos());
-    assertThat(leases.renew(ONE).renewed()).as("before it has forgotten").isFalse();
     now += change.maxWaitNanos() - 1;
+    assertThat(leases.renew(ONE).period()).as("before it has forgotten").hasNanos(1);
     leases.expire();
     assertThat(change.recalled()).isNotDone();
     now++;

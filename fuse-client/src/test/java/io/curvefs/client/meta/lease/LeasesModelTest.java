@@ -173,9 +173,7 @@ class LeasesModelTest {
       long begun = now;
       InodeLeaseTable.InodeChange change =
           leases.begin(FILE_SYSTEM, List.of(inode(number)), by == null ? null : by.session);
-      if (!change.recalled().isDone()) {
-        after(change.maxWaitNanos() / MILLI + 1, leases::expire);
-      }
+      change.scheduleExpiry((nanos, task) -> after(nanos / MILLI + 1, task));
       change
           .recalled()
           .thenRun(
@@ -290,12 +288,12 @@ class LeasesModelTest {
     void renewed(
         Poll poll, InodeLeaseTable.LeaseRenewal renewal, InodeLeaseTable.PendingRecalls forget) {
       forget.inodes().forEach(leases::invalidate);
-      if (renewal.renewed()) {
+      if (!renewal.period().isZero()) {
         leases.accept(
             session,
             GROUP,
             renewal.lease(),
-            MetadataReadLeaseTracker.expiry(poll.asked, LeasePeriods.DEFAULT.metadata()));
+            MetadataReadLeaseTracker.expiry(poll.asked, renewal.period()));
       }
       poll(forget.number(), false, 0);
     }
