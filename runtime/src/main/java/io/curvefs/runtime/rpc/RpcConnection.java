@@ -397,6 +397,7 @@ final class RpcConnection {
     @Override
     public void channelReadComplete(ChannelHandlerContext context) {
       isSuspect = false;
+      suspectSweeps = 0;
     }
 
     @Override
@@ -453,7 +454,7 @@ final class RpcConnection {
     }
 
     private void closeIfDead(ChannelHandlerContext context) {
-      suspectSweeps = isSuspect ? suspectSweeps + 1 : 0;
+      suspectSweeps += isSuspect ? 1 : 0;
       boolean silent = suspectSweeps >= SWEEPS_PER_IDLE_TIMEOUT;
       if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(context.channel()))) {
         context.close();

@@ -217,6 +217,35 @@ class RpcOverloadTest {
     }
   }
 
+  @Test
+  void replies_between_timeouts_keep_the_connection_open() throws Exception {
+    Duration idleTimeout = Duration.ofMillis(400);
+    try (ServerSocket slow = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+        RpcClient rpc = new RpcClient(1, ClientCredentials.none(), idleTimeout)) {
+      HostPort server = new HostPort("127.0.0.1", slow.getLocalPort());
+      CompletableFuture<HelloReply> last = hello(rpc, server, LONG);
+      try (Socket socket = slow.accept()) {
+        socket.setTcpNoDelay(true);
+        socket.getInputStream().skipNBytes(1);
+        // In each round, the client's I/O thread handles a reply, a timeout and then its check.
+        for (long id = 3; id < 20; id += 2) {
+          RpcFrame next = helloReply(id);
+          last =
+              last.thenCompose(
+                  previous -> {
+                    hello(rpc, server, Duration.ofMillis(1))
+                        .whenComplete((reply, failure) -> write(socket, List.of(next)));
+                    LockSupport.parkNanos(idleTimeout.toNanos() / 3);
+                    return hello(rpc, server, LONG);
+                  });
+        }
+        write(socket, List.of(helloReply(1)));
+
+        assertThat(last.get()).isNotNull();
+      }
+    }
+  }
+
   private static CompletableFuture<HelloReply> hello(
       RpcClient rpc, HostPort server, Duration timeout) {
     return rpc.call(
