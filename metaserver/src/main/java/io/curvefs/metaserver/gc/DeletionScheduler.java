@@ -16,6 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs garbage collection on its own threads. A file system occupies at most one of them, so a
@@ -44,13 +45,14 @@ final class DeletionScheduler {
   }
 
   /** Starts a run for each file system with a bucket, unless its previous run is unfinished. */
-  void schedule(List<MetadataRaftGroup> groups, Map<Integer, FileSystem> fileSystems) {
-    jobs.keySet().retainAll(fileSystems.keySet());
-    for (FileSystem fileSystem : fileSystems.values()) {
+  void schedule(List<MetadataRaftGroup> groups, Supplier<Map<Integer, FileSystem>> fileSystems) {
+    Map<Integer, FileSystem> known = fileSystems.get();
+    jobs.keySet().retainAll(known.keySet());
+    for (FileSystem fileSystem : known.values()) {
       if (!fileSystem.hasVolumeStorage()) {
         FileSystemJob job = jobs.computeIfAbsent(fileSystem.getId(), id -> new FileSystemJob());
         if (job.running.compareAndSet(false, true)) {
-          threads.execute(() -> job.run(groups, fileSystem));
+          threads.execute(() -> job.run(groups, () -> fileSystems.get().get(fileSystem.getId())));
         }
       }
     }
@@ -62,8 +64,11 @@ final class DeletionScheduler {
     private final GarbageCollector collector = collectors.get();
     private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
 
-    /** Serves the groups in turn, one round at a time. */
-    void run(List<MetadataRaftGroup> groups, FileSystem fileSystem) {
+    /**
+     * Serves the groups in turn, one round at a time. A run can last minutes, so each round takes
+     * the current description: the file system may have grown into groups that hold clones.
+     */
+    void run(List<MetadataRaftGroup> groups, Supplier<@Nullable FileSystem> current) {
       try {
         Queue<MetadataRaftGroup> pending = new ArrayDeque<>(groups);
         int roundsLeft = ROUNDS_MAX * groups.size();
@@ -72,7 +77,8 @@ final class DeletionScheduler {
           MaintenanceScheduler.attempt(
               group,
               () -> {
-                if (collect(group, fileSystem)) {
+                FileSystem fileSystem = current.get();
+                if (fileSystem != null && collect(group, fileSystem)) {
                   pending.add(group);
                 }
               });

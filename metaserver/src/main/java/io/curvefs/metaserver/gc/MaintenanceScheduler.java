@@ -131,7 +131,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     every(ROUND_MILLIS, this::maintainVolumes);
     every(SESSIONS_ROUND_MILLIS, sessionReaper::expire);
     threads.scheduleWithFixedDelay(
-        () -> deletions.schedule(List.copyOf(groups.get()), fileSystems.get()),
+        () -> deletions.schedule(List.copyOf(groups.get()), fileSystems),
         ROUND_MILLIS,
         ROUND_MILLIS,
         TimeUnit.MILLISECONDS);

@@ -32,6 +32,7 @@ class DeletionSchedulerTest {
   private LocalGroup local;
   private long now;
   private int rounds;
+  private final List<FileSystem> described = new ArrayList<>();
   private boolean storeHangs;
 
   @BeforeEach
@@ -63,6 +64,7 @@ class DeletionSchedulerTest {
     ObjectStoreProvider stores =
         fileSystem -> {
           rounds++;
+          described.add(fileSystem);
           if (storeHangs) {
             now += TimeUnit.MINUTES.toNanos(1);
             throw new ObjectStoreException(ObjectStoreException.Kind.UNREACHABLE, "timed out");
@@ -78,7 +80,7 @@ class DeletionSchedulerTest {
   }
 
   private void tick(DeletionScheduler scheduler) {
-    scheduler.schedule(List.of(local.group()), Map.of(ID, FILE_SYSTEM));
+    scheduler.schedule(List.of(local.group()), () -> Map.of(ID, FILE_SYSTEM));
   }
 
   private List<Row> garbage() {
@@ -100,6 +102,15 @@ class DeletionSchedulerTest {
     assertThat(garbage()).isEmpty();
     assertThat(local.group().rows().scan(RowKeys.chunks(ID, 10), null, 1)).isEmpty();
     assertThat(rounds).isEqualTo(3);
+  }
+
+  @Test
+  void each_round_knows_the_groups_that_the_file_system_has_grown_into() {
+    addDeletedFiles(1, 1100, 64 << 20);
+    FileSystem grown = FILE_SYSTEM.toBuilder().addPartitionGroups(2).build();
+    scheduler(Runnable::run)
+        .schedule(List.of(local.group()), () -> Map.of(ID, rounds == 0 ? FILE_SYSTEM : grown));
+    assertThat(described).containsExactly(FILE_SYSTEM, grown);
   }
 
   @Test
