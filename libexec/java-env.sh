@@ -191,7 +191,8 @@ curvefs_java() {
   local java heap=$1 flags archive version
   shift
   if ! java=$(find_java); then
-    echo "curvefs: no Java 17 or later found: install one (apt-get install default-jre-headless), or set JAVA_HOME" >&2
+    echo "curvefs: no Java 17 or later found: install one (apt-get install openjdk-17-jre-headless or a later one;" \
+      "RHEL and Rocky: dnf install java-21-openjdk-headless), or set JAVA_HOME" >&2
     exit 1
   fi
   if ! ls "$CURVEFS_LIB"/curvefs-*.jar > /dev/null 2>&1; then

@@ -151,4 +151,18 @@ class PackageTest {
     String prepare = " \"$checkout\"/packaging/bin/run-memcached --prepare $(id -u)";
     assertThat(run("LISTEN=127.0.0.1 " + setting + prepare).oneLineError()).contains(message);
   }
+
+  @ParameterizedTest
+  @CsvSource({"1.6.9, false", "1.6.14, false", "1.6.15, true", "1.7.0, true"})
+  void ext_max_sleep_is_passed_only_to_a_memcached_that_has_it(String version, boolean isPassed) {
+    String script =
+        """
+        printf '#!/bin/sh\\necho memcached %s\\n' > memcached
+        chmod +x memcached
+        mkdir curvefs-memcached
+        PATH=$PWD:$PATH LISTEN=127.0.0.1 SSD=$PWD:1G "$checkout"/packaging/bin/run-memcached
+        """;
+    assertThat(run(script.formatted(version)).ok().out())
+        .contains("ext_item_age=0," + (isPassed ? "ext_max_sleep=10000," : "") + "ext_wbuf_size");
+  }
 }

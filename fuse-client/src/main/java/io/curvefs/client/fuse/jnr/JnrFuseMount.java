@@ -246,7 +246,8 @@ public final class JnrFuseMount {
     } catch (UnsatisfiedLinkError e) {
       throw new IOException(
           "libfuse 2 is missing: install it; it can coexist with libfuse 3 (apt-get install"
-              + " libfuse2; Debian 13, Ubuntu 24.04 and later: libfuse2t64)",
+              + " libfuse2; Debian 13, Ubuntu 24.04 and later: libfuse2t64; RHEL and Rocky:"
+              + " dnf install fuse fuse-libs)",
           e);
     }
   }

@@ -79,7 +79,8 @@ public final class IscsiConnector implements DeviceConnector {
           address
               + " needs libiscsi, which cannot be loaded ("
               + firstLine(e)
-              + "). Install it: apt-get install libiscsi7",
+              + "). Install it: apt-get install libiscsi7. Where no package has libiscsi.so.7, as"
+              + " on RHEL and Rocky, attach the unit with iscsiadm and use its block device",
           e);
     }
   }

@@ -67,7 +67,7 @@ final class NbdLibrary {
           device
               + " needs libnbd, which cannot be loaded ("
               + Library.getLastError()
-              + "). Install it: apt-get install libnbd0");
+              + "). Install it: apt-get install libnbd0 (RHEL and Rocky: dnf install libnbd)");
     }
     return new NbdLibrary(LibraryLoader.create(LibNbd.class).failImmediately().load(file), library);
   }
