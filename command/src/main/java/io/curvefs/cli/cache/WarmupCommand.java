@@ -23,7 +23,7 @@ import picocli.CommandLine.Command;
           + " memcached servers, or both.",
       "Jobs run in the mount process: they continue after this command exits, and"
           + " resume after a remount or a crash. Users other than root need write permission"
-          + " on the mount's root directory."
+          + " on the mount point."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -10,6 +10,7 @@ import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupSubtree;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -129,7 +130,7 @@ final class WarmupStatusPrinter {
       ResultPageSource source,
       FileOutcomeVisitor visitor)
       throws IOException {
-    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
+    WarmupPathTranslator paths = translator(mount, job);
     long offset = 0;
     do {
       ResultPage records = source.read(job.id(), offset);
@@ -146,7 +147,7 @@ final class WarmupStatusPrinter {
 
   private static void printFailures(WarmupControlClient mount, WarmupJobStatus job)
       throws IOException {
-    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
+    WarmupPathTranslator paths = translator(mount, job);
     ResultPage records = mount.failed(job.id(), 0);
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
@@ -158,6 +159,15 @@ final class WarmupStatusPrinter {
           "... and %s more: 'curvefs warmup status %s --mount %s --failed-to FILE' lists them"
               .formatted(job.filesFailed() - named, job.id(), mount.mount().root()));
     }
+  }
+
+  /** On the host, the paths of a container's job are shown as that container sees them. */
+  private static WarmupPathTranslator translator(WarmupControlClient mount, WarmupJobStatus job) {
+    WarmupSubtree subtree = job.request().subtree();
+    return new WarmupPathTranslator(
+        subtree == null || mount.mount().isSubdirectory()
+            ? mount.mount().root()
+            : FileNameCodec.path(subtree.mountPoint()));
   }
 
   private static String text(byte[] path) {

@@ -88,6 +88,10 @@ public final class UmountCommand implements Callable<Integer> {
     }
     Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
+    if (!mounted.isRootMount()) {
+      unmountSubdirectory(absolute, staged);
+      return 0;
+    }
     Optional<Path> journal =
         staged.isPresent()
             ? staged.map(known -> Path.of(known.directory()))
@@ -104,10 +108,8 @@ public final class UmountCommand implements Callable<Integer> {
       if (detach(absolute, process)) {
         return 0;
       }
-    } else if (!MountPointOperations.unmount(absolute)) {
-      throw new IOException(
-          "%s is in use: 'fuser -vm %s' lists the processes; stop them, or use --lazy"
-              .formatted(absolute, absolute));
+    } else {
+      requireUnmount(absolute);
     }
     if (process.isEmpty()) {
       throw new IOException(
@@ -124,6 +126,29 @@ public final class UmountCommand implements Callable<Integer> {
       reportRemainingData(absolute, journal.get());
     }
     return 0;
+  }
+
+  /**
+   * Removes a bind mount of a subdirectory. The mount process keeps serving its own mount point.
+   */
+  private void unmountSubdirectory(Path point, Optional<MountControlClient.BacklogStatus> staged)
+      throws IOException, InterruptedException {
+    if (staged.isPresent() && !noWait) {
+      reportDamage(awaitUpload(point, staged.get()));
+    }
+    if (lazy) {
+      requireDetach(point);
+    } else {
+      requireUnmount(point);
+    }
+  }
+
+  private static void requireUnmount(Path mountPoint) throws IOException {
+    if (!MountPointOperations.unmount(mountPoint)) {
+      throw new IOException(
+          "%s is in use: 'fuser -vm %s' lists the processes; stop them, or use --lazy"
+              .formatted(mountPoint, mountPoint));
+    }
   }
 
   private static void requireDetach(Path mountPoint) throws IOException, InterruptedException {

@@ -86,7 +86,19 @@ public final class Curvefs {
   private Curvefs() {}
 
   public static void main(String[] args) {
+    defaultHomeDirectory();
     ALL.runAndExit(args);
+  }
+
+  /**
+   * Uses $HOME for a uid without a passwd entry, whose home is "?" in Java 17. Container runtimes
+   * set it to "/" if there is no home.
+   */
+  private static void defaultHomeDirectory() {
+    String home = System.getenv().getOrDefault("HOME", "");
+    if (System.getProperty("user.home").equals("?") && home.startsWith("/") && !home.equals("/")) {
+      System.setProperty("user.home", home);
+    }
   }
 
   /** Runs a command line, as {@link SubcommandRunner#run} does. */

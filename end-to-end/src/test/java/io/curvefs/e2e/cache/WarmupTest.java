@@ -498,4 +498,33 @@ class WarmupTest {
         "for i in $(seq 0 1000 999999); do test \"$(cat $i)\" = $i || exit 1; done");
     assertThat(mount.distinctGets() - gets).isZero();
   }
+
+  /** The capability lets the user read the checkout, wherever it is. */
+  @Test
+  void commands_work_on_a_read_only_bind_mount_of_a_subdirectory_for_a_uid_without_a_passwd_entry()
+      throws IOException {
+    Path project = filled("container", random(3, 8) + "chown 61001 .");
+    Path home = Files.createDirectory(cluster.directory().resolve("container-home"));
+    String script =
+        """
+        set -e
+        curvefs='%s' && cd '%s' && mkdir data
+        mount -i --bind '%s' data && mount -i -o remount,bind,ro data && umount -l '%s'
+        inside() {
+          HOME=$PWD setpriv --reuid 61001 --regid 61001 --clear-groups --inh-caps +dac_read_search \\
+            --ambient-caps +dac_read_search --securebits +no_setuid_fixup "$curvefs" "$@" 2>&1
+        }
+        inside warmup add data
+        inside warmup list
+        inside stats --once data | grep curvefs.warmup.jobs
+        inside stop || true # names its default directory
+        "$curvefs" umount data
+        rmdir data
+        """
+            .formatted(Checkout.CURVEFS, home, project, mount.root());
+
+    assertThat(Shell.inMountNamespace(script, mount).ok().out())
+        .contains(
+            "cached 3 files", home + "/data", "curvefs.warmup.jobs", home + "/.curvefs-quickstart");
+  }
 }

@@ -5,8 +5,10 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.client.warmup.WarmupProtocol;
+import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,12 +25,13 @@ final class MountControlAuthorizer {
   private static final int ALL_WRITE = 0222;
 
   private final int mountUid;
-  private final RootAttributeSource root;
+  private final InodeId root;
+  private final AttributeSource inodes;
 
-  /** Supplies the current attributes of the mount's root directory. */
+  /** Supplies the current attributes of an inode. */
   @FunctionalInterface
-  interface RootAttributeSource {
-    Attributes attributes() throws ErrorCodeException;
+  interface AttributeSource {
+    Attributes attributes(InodeId inode) throws ErrorCodeException;
   }
 
   /**
@@ -36,18 +39,21 @@ final class MountControlAuthorizer {
    *
    * @param mountUid the uid of the mount process
    */
-  MountControlAuthorizer(int mountUid, RootAttributeSource root) {
+  MountControlAuthorizer(int mountUid, InodeId root, AttributeSource inodes) {
     this.mountUid = mountUid;
     this.root = root;
+    this.inodes = inodes;
   }
 
-  static MountControlAuthorizer ofThisProcess(RootAttributeSource root) throws IOException {
+  static MountControlAuthorizer ofThisProcess(InodeId root, AttributeSource inodes)
+      throws IOException {
     return new MountControlAuthorizer(
-        (int) Files.getAttribute(Path.of("/proc/self"), "unix:uid"), root);
+        (int) Files.getAttribute(Path.of("/proc/self"), "unix:uid"), root, inodes);
   }
 
   /** Checks that the caller may get or set an attribute. */
-  void check(CallerCredentials caller, String name, boolean sets) throws ErrorCodeException {
+  void check(CallerCredentials caller, InodeId inode, String name, boolean sets)
+      throws ErrorCodeException {
     if (TreeJobs.serves(name, sets)) {
       // A tree job acts with its caller's permissions, and belongs to that user.
       if (!caller.isKnown() && (sets || !name.startsWith(TreeJobs.LOCATIONS))) {
@@ -56,7 +62,11 @@ final class MountControlAuthorizer {
     } else if (sets
         || name.startsWith(MountControlHandler.DROP_CACHES_VIA_GET)
         || WarmupProtocol.isPrivileged(name)) {
-      require(caller);
+      // A warmup request is confined to the inode that receives it. Others affect the whole mount.
+      boolean isConfined = name.startsWith(WarmupProtocol.PREFIX) && !name.equals(WarmupXattrs.OP);
+      if (!isConfined || !manages(caller, inode)) {
+        require(caller);
+      }
     }
   }
 
@@ -66,12 +76,27 @@ final class MountControlAuthorizer {
    * @throws ErrorCodeException EACCES for other callers
    */
   void require(CallerCredentials caller) throws ErrorCodeException {
-    if (caller.uid() != 0 && caller.uid() != mountUid && !mayWrite(caller, root.attributes())) {
+    if (!manages(caller, root)) {
       throw new ErrorCodeException(
           ErrorCode.EACCES,
           "only root, the user who mounted, and users with write access to the root"
               + " directory may do this");
     }
+  }
+
+  /** Whether {@link #require} admits the caller. */
+  boolean admits(CallerCredentials caller) {
+    try {
+      return manages(caller, root);
+    } catch (ErrorCodeException e) {
+      return false;
+    }
+  }
+
+  private boolean manages(CallerCredentials caller, InodeId directory) throws ErrorCodeException {
+    return caller.uid() == 0
+        || caller.uid() == mountUid
+        || mayWrite(caller, inodes.attributes(directory));
   }
 
   /**

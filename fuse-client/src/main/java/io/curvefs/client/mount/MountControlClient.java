@@ -14,7 +14,7 @@ import java.util.zip.GZIPInputStream;
 
 /**
  * A handle through which commands control a mount on this host, using extended attributes of its
- * root.
+ * root or of a bind-mounted subdirectory.
  */
 public final class MountControlClient {
   /**
@@ -27,19 +27,18 @@ public final class MountControlClient {
   final ControlChannel channel;
 
   private final Path root;
-  private final String source;
+  private final MountEntry entry;
 
-  private MountControlClient(Path root, String source) {
+  private MountControlClient(Path root, MountEntry entry) {
     this.channel = new ControlChannel(root, this::failure);
     this.root = root;
-    this.source = source;
+    this.entry = entry;
   }
 
   /**
    * Returns the mount that contains a path.
    *
-   * @throws IOException if the path is not in a mount, or only a subdirectory of the mount is
-   *     visible here
+   * @throws IOException if the path is not in a mount
    */
   public static MountControlClient containing(Path path) throws IOException {
     Optional<MountEntry> entry = MountTable.containing(path);
@@ -47,15 +46,19 @@ public final class MountControlClient {
       throw new IOException(
           path + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
     }
-    MountEntry whole = MountTable.requireRootMount(entry.get());
-    return new MountControlClient(whole.point(), whole.source());
+    return new MountControlClient(entry.get().point(), entry.get());
   }
 
   /** Returns all CurveFS mounts of this host that are visible to this process. */
   public static List<MountControlClient> all() throws IOException {
     return MountTable.all().stream()
-        .map(entry -> new MountControlClient(entry.point(), entry.source()))
+        .map(entry -> new MountControlClient(entry.point(), entry))
         .toList();
+  }
+
+  /** Whether {@link #root} is a bind mount of a subdirectory. */
+  public boolean isSubdirectory() {
+    return !entry.isRootMount();
   }
 
   public Path root() {
@@ -70,9 +73,9 @@ public final class MountControlClient {
     private final ControlChannel.Descriptor descriptor;
     private final MountControlClient mount;
 
-    private MountReference(ControlChannel.Descriptor descriptor, String source) {
+    private MountReference(ControlChannel.Descriptor descriptor, MountEntry entry) {
       this.descriptor = descriptor;
-      this.mount = new MountControlClient(descriptor.path(), source);
+      this.mount = new MountControlClient(descriptor.path(), entry);
     }
 
     /**
@@ -93,7 +96,7 @@ public final class MountControlClient {
 
   /** Opens a reference that keeps the mount alive. */
   public MountReference hold() throws IOException {
-    return new MountReference(channel.open(), source);
+    return new MountReference(channel.open(), entry);
   }
 
   /**
@@ -131,7 +134,7 @@ public final class MountControlClient {
 
   /** Returns the metaserver addresses and file system name that were mounted. */
   public MountSourceAddress spec() {
-    return MountSourceAddress.parse(source);
+    return MountSourceAddress.parse(entry.source());
   }
 
   /** Returns all metrics of the mount, as documented in docs/reference/metrics.md. */
@@ -214,8 +217,10 @@ public final class MountControlClient {
       return new DeadMountException(root);
     }
     if (errno == Errno.EACCES || errno == Errno.EPERM) {
+      String more =
+          isSubdirectory() ? " and, except for a warmup, to the root of the whole mount" : "";
       return new AttributeException(
-          "permission denied: this requires write access to the directory " + root, errno);
+          "permission denied: this requires write access to the directory " + root + more, errno);
     }
     // EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version.
     return new AttributeException(

@@ -15,8 +15,8 @@ import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the control interface of a mount: extended attributes, mostly of its root, through which
- * commands query and control it. Thread-safe.
+ * Serves the control interface of a mount: extended attributes through which commands query and
+ * control it. Thread-safe.
  */
 final class MountControlHandler implements ControlXattrs {
   static final String PID = PREFIX + "pid";
@@ -105,7 +105,7 @@ final class MountControlHandler implements ControlXattrs {
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
-    authorizer.check(caller, name, false);
+    authorizer.check(caller, inode, name, false);
     if (TreeJobs.serves(name, false)) {
       return trees.get(caller, inode, name);
     }
@@ -148,7 +148,7 @@ final class MountControlHandler implements ControlXattrs {
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws IOException {
-    authorizer.check(caller, name, true);
+    authorizer.check(caller, inode, name, true);
     if (TreeJobs.serves(name, true)) {
       return trees.set(caller, inode, name, value);
     }

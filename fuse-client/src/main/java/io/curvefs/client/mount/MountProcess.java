@@ -191,12 +191,15 @@ public final class MountProcess implements AutoCloseable {
       UploadBacklog backlog = data.backlog();
       meta.reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
       InodeId root = inherited == null ? root(namespace, options) : inherited.root();
+      MountControlAuthorizer authorizer =
+          MountControlAuthorizer.ofThisProcess(root, namespace::attributes);
       this.warmup =
           opened(
               new MountWarmupController(
                   namespace,
                   path,
                   root,
+                  authorizer,
                   this.mountPoint,
                   options,
                   budget.transferBytes(),
@@ -208,7 +211,7 @@ public final class MountProcess implements AutoCloseable {
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
               data.backlog(),
-              MountControlAuthorizer.ofThisProcess(() -> namespace.attributes(root)),
+              authorizer,
               warmup,
               trees,
               this::drop,

@@ -46,7 +46,8 @@ public final class MountTable {
       return device.equals(other.device) && type.equals(other.type) && source.equals(other.source);
     }
 
-    private boolean isRootMount() {
+    /** False for a bind mount of a subdirectory. */
+    public boolean isRootMount() {
       return root.equals("/");
     }
 
@@ -160,36 +161,20 @@ public final class MountTable {
         .toList();
   }
 
-  /** Returns each CurveFS mount once, ignoring its additional bind mounts. */
+  /**
+   * Returns each CurveFS mount once or, if its root is not visible, each of its bind-mounted
+   * subdirectories.
+   */
   public static List<MountEntry> all() throws IOException {
     Map<Path, MountEntry> topmost = new LinkedHashMap<>();
     entries().forEach(entry -> topmost.put(entry.point, entry));
     Map<String, MountEntry> first = new LinkedHashMap<>();
     topmost.values().stream()
-        .filter(entry -> entry.isCurveFs() && entry.isRootMount())
-        .forEach(entry -> first.putIfAbsent(entry.device, entry));
-    return List.copyOf(first.values());
-  }
-
-  /**
-   * Returns the entry if it exposes the mount's root. The mount process serves control requests
-   * only at its root, which a bind mount of a subdirectory hides.
-   *
-   * @throws IOException if the root is not visible at this entry, with a one-line message
-   */
-  static MountEntry requireRootMount(MountEntry entry) throws IOException {
-    if (entry.isRootMount()) {
-      return entry;
-    }
-    String what =
-        entry.point + " is a bind mount of " + entry.root + " in a CurveFS mount: run the command ";
-    for (MountEntry other : all()) {
-      if (other.device.equals(entry.device)) {
-        throw new IOException(what + "at " + other.point);
-      }
-    }
-    throw new IOException(
-        what + "where the whole file system is mounted, possibly outside this container");
+        .filter(MountEntry::isCurveFs)
+        .forEach(entry -> first.putIfAbsent(entry.device + entry.root, entry));
+    return first.values().stream()
+        .filter(entry -> entry.isRootMount() || !first.containsKey(entry.device + "/"))
+        .toList();
   }
 
   /**

@@ -15,6 +15,7 @@ import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
 import io.curvefs.client.warmup.MountWarmupNamespace;
 import io.curvefs.client.warmup.WarmupControlHandler;
+import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.client.warmup.WarmupJobScheduler;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;
@@ -52,7 +53,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final InodeId root;
   private final Path mountPoint;
   private final Path directory;
-  private final boolean readOnly;
+  private final MountControlAuthorizer authorizer;
   private final long transferBytes;
   private final MeterRegistry registry;
 
@@ -75,6 +76,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       NamespaceClient namespace,
       DataPath path,
       InodeId root,
+      MountControlAuthorizer authorizer,
       Path mountPoint,
       MountOptions options,
       long transferBytes,
@@ -89,7 +91,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
             options.diskCache().directories().get(0),
             namespace.meta().fileSystem().getUuid(),
             mountPoint);
-    this.readOnly = options.readOnly();
+    this.authorizer = authorizer;
     this.transferBytes = transferBytes;
     this.registry = registry;
   }
@@ -177,7 +179,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     ActiveWarmup opened =
         new ActiveWarmup(
             jobs,
-            new WarmupControlHandler(jobs, readOnly),
+            new WarmupControlHandler(jobs),
             new WarmupXattrs(jobs, mountPoint.toString(), this::read));
     synchronized (this) {
       if (!closed) {
@@ -196,7 +198,10 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       case WarmupXattrs.OP -> open().curveFs.get(inode);
       case WarmupXattrs.LIST -> open().curveFs.list();
       case MountControlHandler.PROBLEM -> ByteString.copyFromUtf8(unavailableReason());
-      default -> open().attributes.get(name.substring(WarmupProtocol.PREFIX.length()));
+      default ->
+          open()
+              .attributes
+              .get(scope(caller, inode), name.substring(WarmupProtocol.PREFIX.length()));
     };
   }
 
@@ -207,7 +212,13 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       open().curveFs.set(inode, value);
       return true;
     }
-    return open().attributes.set(name.substring(WarmupProtocol.PREFIX.length()), value);
+    return open()
+        .attributes
+        .set(scope(caller, inode), name.substring(WarmupProtocol.PREFIX.length()), value);
+  }
+
+  private Scope scope(CallerCredentials caller, InodeId inode) {
+    return inode.equals(root) ? Scope.ROOT : new Scope(inode, () -> authorizer.admits(caller));
   }
 
   @Override

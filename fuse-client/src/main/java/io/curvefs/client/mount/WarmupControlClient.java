@@ -6,6 +6,7 @@ import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
+import io.curvefs.client.warmup.WarmupSubtree;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.Errno;
 import java.io.ByteArrayOutputStream;
@@ -111,7 +112,10 @@ public final class WarmupControlClient {
   }
 
   public JobSubmission request(WarmupJobRequest request) throws IOException {
-    return new JobSubmission(request);
+    return new JobSubmission(
+        mount.isSubdirectory()
+            ? request.withSubtree(new WarmupSubtree(0, mount.root().toString()))
+            : request);
   }
 
   /**

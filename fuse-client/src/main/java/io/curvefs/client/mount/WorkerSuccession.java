@@ -92,7 +92,7 @@ public final class WorkerSuccession {
     }
     MountTable.MountEntry entry =
         MountTable.at(mountPoint)
-            .filter(MountTable.MountEntry::isCurveFs)
+            .filter(mounted -> mounted.isCurveFs() && mounted.isRootMount())
             .orElseThrow(() -> new IOException(mountPoint + " is not a CurveFS mount point"));
     String fileSystem = MountProcess.rehearse(spec, entry.point(), options);
     progress.run();

@@ -7,18 +7,15 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Virtual extended attributes through which commands communicate with the mount process, wherever
- * they run. Most exist only on the mount's root, a few on every inode. Their names start with
- * {@code curvefs.}; they are neither stored nor listed.
+ * they run. They exist on every inode, because a bind mount may hide the root. Their names start
+ * with {@code curvefs.}; they are neither stored nor listed.
  */
 public interface ControlXattrs {
   String PREFIX = "curvefs.";
 
-  /** Attributes with this prefix exist on every inode; all others only on the root. */
-  String ANY_INODE_PREFIX = PREFIX + "warmup.op";
-
   /**
-   * The attributes of tree jobs, which exist on every inode. The kernel checks no permissions on
-   * the inode for the system namespace.
+   * The attributes of tree jobs. The kernel checks no permissions on the inode for the system
+   * namespace.
    */
   String TREE_PREFIX = "system.curvefs.tree.";
 

@@ -43,7 +43,7 @@ public final class XattrHandler {
     return text.startsWith(ControlXattrs.TREE_PREFIX)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))
-        || text.startsWith(isRoot ? ControlXattrs.PREFIX : ControlXattrs.ANY_INODE_PREFIX);
+        || text.startsWith(ControlXattrs.PREFIX);
   }
 
   private static boolean isStored(ByteString name) {

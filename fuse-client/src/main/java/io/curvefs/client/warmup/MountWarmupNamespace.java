@@ -29,6 +29,11 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   }
 
   @Override
+  public Attributes attributes(InodeId inode) throws ErrorCodeException {
+    return namespace.attributes(inode);
+  }
+
+  @Override
   public Attributes child(InodeId parent, ByteString name) throws ErrorCodeException {
     return namespace.attributes(namespace.child(parent, name));
   }

@@ -7,10 +7,12 @@ import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** The mount's side of the {@link WarmupProtocol} protocol. Thread-safe. */
@@ -21,7 +23,6 @@ public final class WarmupControlHandler {
   private static final int JOBS_BYTES_MAX = 63 << 10;
 
   private final WarmupJobScheduler jobs;
-  private final boolean readOnly;
   private final Cache<String, AddResponse> responses =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
@@ -33,50 +34,91 @@ public final class WarmupControlHandler {
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
   /**
-   * Creates the handler.
+   * What a request may see and do.
    *
-   * @param readOnly whether the mount is read-only, so that commands arrive as getxattr instead of
-   *     setxattr
+   * @param directory the inode that received the request, or null for the mount's root. Other
+   *     inodes expose only the jobs that were submitted through them.
+   * @param managesCache whether the caller may pin and evict, which affects other users
    */
-  public WarmupControlHandler(WarmupJobScheduler jobs, boolean readOnly) {
+  public record Scope(@Nullable InodeId directory, BooleanSupplier managesCache) {
+    public static final Scope ROOT = new Scope(null, () -> true);
+
+    private boolean contains(WarmupJobStatus job) {
+      WarmupSubtree subtree = job.request().subtree();
+      return directory == null || (subtree != null && subtree.inode() == directory.value());
+    }
+
+    private WarmupJobRequest confine(WarmupJobRequest request) throws IOException {
+      if (directory == null) {
+        return request.withSubtree(null);
+      }
+      WarmupSubtree subtree = request.subtree();
+      if (subtree == null) {
+        throw new IOException("a request to a subdirectory must name its mount point");
+      }
+      boolean affectsOthers =
+          switch (request.kind()) {
+            case ADD -> request.pin();
+            case CHECK -> false;
+            case EVICT, UNPIN -> true;
+          };
+      if (affectsOthers && !managesCache.getAsBoolean()) {
+        throw new IOException(
+            "permission denied: --pin, unpin and evict require write access to the root directory"
+                + " of the whole mount");
+      }
+      return request.withSubtree(new WarmupSubtree(directory.value(), subtree.mountPoint()));
+    }
+  }
+
+  public WarmupControlHandler(WarmupJobScheduler jobs) {
     this.jobs = jobs;
-    this.readOnly = readOnly;
   }
 
   /**
-   * Returns the value of an xattr of the root, or null if it does not exist.
+   * Returns the value of an xattr, or null if it does not exist.
    *
    * @param name the name without {@link WarmupProtocol#PREFIX}
    */
-  public @Nullable ByteString get(String name) throws IOException {
+  public @Nullable ByteString get(Scope scope, String name) throws IOException {
     if (name.equals(WarmupProtocol.JOBS)) {
-      return jobsBefore(Integer.MAX_VALUE);
+      return jobsBefore(scope, Integer.MAX_VALUE);
     }
     if (name.startsWith(WarmupProtocol.JOBS_BEFORE)) {
-      return jobsBefore(number(name, WarmupProtocol.JOBS_BEFORE));
+      return jobsBefore(scope, number(name, WarmupProtocol.JOBS_BEFORE));
     }
     if (name.startsWith(WarmupProtocol.JOB)) {
       Optional<WarmupJobStatus> job = jobs.status(number(name, WarmupProtocol.JOB));
-      return job.map(WarmupProtocol::json).map(ByteString::copyFrom).orElse(null);
+      return job.filter(scope::contains)
+          .map(WarmupProtocol::json)
+          .map(ByteString::copyFrom)
+          .orElse(null);
     }
     if (name.startsWith(WarmupProtocol.ANSWER)) {
       AddResponse answer = responses.getIfPresent(name.substring(WarmupProtocol.ANSWER.length()));
       return answer == null ? null : ByteString.copyFrom(WarmupProtocol.json(answer));
     }
     if (name.startsWith(WarmupProtocol.FAILED)) {
-      return records(name.substring(WarmupProtocol.FAILED.length()), jobs::failed);
+      return records(scope, name.substring(WarmupProtocol.FAILED.length()), jobs::failed);
     }
     if (name.startsWith(WarmupProtocol.SKIPPED)) {
-      return records(name.substring(WarmupProtocol.SKIPPED.length()), jobs::skipped);
+      return records(scope, name.substring(WarmupProtocol.SKIPPED.length()), jobs::skipped);
     }
-    if (name.startsWith(WarmupProtocol.READ_ONLY_COMMAND) && readOnly) {
+    if (name.startsWith(WarmupProtocol.READ_ONLY_COMMAND)) {
       String[] fields = name.split("\\.", 3);
       if (fields.length == 3) {
         ByteString value = ByteString.copyFrom(WarmupProtocol.decodeNamePayload(fields[2]));
-        return set(fields[1], value) ? ByteString.copyFromUtf8("ok") : null;
+        return set(scope, fields[1], value) ? ByteString.copyFromUtf8("ok") : null;
       }
     }
     return null;
+  }
+
+  private int requireVisible(Scope scope, int job) throws ErrorCodeException {
+    if (scope.directory != null && jobs.status(job).filter(scope::contains).isEmpty()) {
+      throw new ErrorCodeException(ErrorCode.ENODATA);
+    }
+    return job;
   }
 
   private static int number(String name, String prefix) throws ErrorCodeException {
@@ -87,20 +129,23 @@ public final class WarmupControlHandler {
     }
   }
 
-  private static ByteString records(String jobAndOffset, ResultPageSource source)
+  private ByteString records(Scope scope, String jobAndOffset, ResultPageSource source)
       throws IOException {
     String[] both = jobAndOffset.split("\\.", 2);
     try {
       return WarmupProtocol.records(
-          source.read(Integer.parseInt(both[0]), Long.parseLong(both[both.length - 1])));
+          source.read(
+              requireVisible(scope, Integer.parseInt(both[0])),
+              Long.parseLong(both[both.length - 1])));
     } catch (NumberFormatException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
   }
 
   /** Returns the most recent jobs with an id below the given one, as many as fit in an xattr. */
-  private ByteString jobsBefore(int id) {
-    List<WarmupJobStatus> before = jobs.list().stream().filter(job -> job.id() < id).toList();
+  private ByteString jobsBefore(Scope scope, int id) {
+    List<WarmupJobStatus> before =
+        jobs.list().stream().filter(job -> job.id() < id && scope.contains(job)).toList();
     int first = before.size();
     int bytes = 0;
     while (first > 0) {
@@ -114,17 +159,16 @@ public final class WarmupControlHandler {
   }
 
   /**
-   * Executes the command encoded by setting an xattr of the root; returns false if the name is
-   * unknown.
+   * Executes the command encoded by setting an xattr; returns false if the name is unknown.
    *
    * @param name the name without {@link WarmupProtocol#PREFIX}
    */
-  public boolean set(String name, ByteString value) throws IOException {
+  public boolean set(Scope scope, String name, ByteString value) throws IOException {
     switch (name) {
       case WarmupProtocol.PART -> part(value);
-      case WarmupProtocol.ADD -> add(value.toStringUtf8());
+      case WarmupProtocol.ADD -> add(scope, value.toStringUtf8());
       case WarmupProtocol.CANCEL -> {
-        if (!jobs.cancel(number(value.toStringUtf8(), ""))) {
+        if (!jobs.cancel(requireVisible(scope, number(value.toStringUtf8(), "")))) {
           throw new ErrorCodeException(ErrorCode.ENODATA);
         }
       }
@@ -170,7 +214,7 @@ public final class WarmupControlHandler {
     return bytes.toString(StandardCharsets.ISO_8859_1).indexOf(wanted);
   }
 
-  private void add(String token) {
+  private void add(Scope scope, String token) throws IOException {
     WarmupJobRequest request = requests.getIfPresent(token);
     requests.invalidate(token);
     AddResponse answer;
@@ -180,8 +224,9 @@ public final class WarmupControlHandler {
             "the mount has not received the request, or was restarted meanwhile: check with"
                 + " 'curvefs warmup list', and run the command again");
       }
-      answer = new AddResponse(jobs.add(request, token, null), "");
+      answer = new AddResponse(jobs.add(scope.confine(request), token, null), "");
     } catch (IOException e) {
+      jobs.discardUpload(token);
       answer = new AddResponse(0, String.valueOf(e.getMessage()));
     }
     responses.put(token, answer);

@@ -51,6 +51,7 @@ final class WarmupJob {
   private final long origin;
   private final long createdSeconds;
   private final WarmupContext context;
+  private final WarmupPathResolver resolver;
   private final CancellationToken cancellation = new CancellationToken();
   private final WarmupEntryFile failed;
   private final WarmupEntryFile skipped;
@@ -81,6 +82,7 @@ final class WarmupJob {
     this.origin = origin;
     this.createdSeconds = createdSeconds;
     this.context = context;
+    this.resolver = context.paths.within(request.subtree());
     this.failed = new WarmupEntryFile(part(JobFileKind.FAILED), WarmupResults.FAILED_BYTES_MAX);
     this.skipped = new WarmupEntryFile(part(JobFileKind.SKIPPED), WarmupResults.SKIPPED_BYTES_MAX);
     this.outcomes = new WarmupResults(failed, skipped, context.counters);
@@ -249,12 +251,12 @@ final class WarmupJob {
     WarmupTreeWalker walk =
         new WarmupTreeWalker(
             context.tree,
-            context.paths,
+            resolver,
             (path, file) -> {
               cancellation.throwIfCancelled();
               count(file, room);
             });
-    BulkPathResolver listed = new BulkPathResolver(context.tree, context.paths);
+    BulkPathResolver listed = new BulkPathResolver(context.tree, resolver);
     try (WarmupEntryFile entries =
             new WarmupEntryFile(part(JobFileKind.LOOKED_AT), Long.MAX_VALUE);
         WarmupPathListReader paths = new WarmupPathListReader(part(JobFileKind.LIST))) {
@@ -454,7 +456,7 @@ final class WarmupJob {
   private void pass(BlockListFetcher parts, WarmupResults into)
       throws IOException, InterruptedException {
     WarmupTreeWalker walk =
-        new WarmupTreeWalker(context.tree, context.paths, new ProcessingVisitor(parts, into));
+        new WarmupTreeWalker(context.tree, resolver, new ProcessingVisitor(parts, into));
     WarmupEntryFile.forEach(
         part(JobFileKind.LOOKED_AT),
         entry -> {
@@ -491,7 +493,7 @@ final class WarmupJob {
     failed.moveTo(part(JobFileKind.RETRY));
     outcomes.beginRetry(unnamed);
     WarmupTreeWalker walk =
-        new WarmupTreeWalker(context.tree, context.paths, new ProcessingVisitor(parts, outcomes));
+        new WarmupTreeWalker(context.tree, resolver, new ProcessingVisitor(parts, outcomes));
     WarmupEntryFile.forEach(
         part(JobFileKind.RETRY),
         entry -> {
@@ -508,7 +510,7 @@ final class WarmupJob {
       return;
     }
     try {
-      Attributes found = context.paths.resolve(entry.path());
+      Attributes found = resolver.resolve(entry.path());
       if (entry.kind() == Kind.UNLISTED && found.isDirectory()) {
         walk.walkDirectory(entry.path(), found.id(), entry.after());
       } else {

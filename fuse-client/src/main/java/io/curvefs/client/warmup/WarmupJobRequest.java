@@ -1,6 +1,8 @@
 package io.curvefs.client.warmup;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import io.curvefs.cache.PersistentCacheTier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The parameters of a warmup job, apart from its paths.
@@ -12,6 +14,7 @@ import io.curvefs.cache.PersistentCacheTier;
  * @param force whether to start even if the data does not fit
  * @param windowBytes the maximum distance to prefetch ahead of a reader that follows the list's
  *     order, evicting files once they are read; 0 if the order is irrelevant
+ * @param subtree the directory to which the job is confined; null for the whole mount
  */
 public record WarmupJobRequest(
     WarmupJobKind kind,
@@ -22,7 +25,8 @@ public record WarmupJobRequest(
     boolean pin,
     boolean force,
     WarmupShare share,
-    long windowBytes) {
+    long windowBytes,
+    @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree) {
   public static final int THREADS_DEFAULT = 128;
   public static final int THREADS_MAX = 1024;
 
@@ -47,6 +51,25 @@ public record WarmupJobRequest(
           "option --pin requires the disk cache: memcached cannot pin data");
     }
     title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
+  }
+
+  /** Creates a request whose paths start at the mount's root. */
+  public WarmupJobRequest(
+      WarmupJobKind kind,
+      String title,
+      WarmupTierSelection storage,
+      int threads,
+      long bytesPerSecond,
+      boolean pin,
+      boolean force,
+      WarmupShare share,
+      long windowBytes) {
+    this(kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, null);
+  }
+
+  public WarmupJobRequest withSubtree(@Nullable WarmupSubtree directory) {
+    return new WarmupJobRequest(
+        kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, directory);
   }
 
   /** Creates a request with default options. */

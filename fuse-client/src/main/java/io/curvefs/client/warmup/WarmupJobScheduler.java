@@ -192,8 +192,9 @@ public final class WarmupJobScheduler implements AutoCloseable {
   }
 
   synchronized void discardUpload(String token) throws IOException {
-    uploads.remove(token);
-    Files.deleteIfExists(store.upload(token));
+    if (uploads.remove(token) != null) {
+      Files.deleteIfExists(store.upload(token));
+    }
   }
 
   /**

@@ -17,6 +17,9 @@ public interface WarmupNamespace {
   /** Returns the mount's root directory. */
   Attributes root() throws ErrorCodeException;
 
+  /** Returns the attributes of an inode; fails if it no longer exists. */
+  Attributes attributes(InodeId inode) throws ErrorCodeException;
+
   /** Looks up a name; fails with ENOENT if it does not exist. */
   Attributes child(InodeId parent, ByteString name) throws ErrorCodeException;
 

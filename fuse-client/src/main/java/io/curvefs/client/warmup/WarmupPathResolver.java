@@ -5,11 +5,13 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Resolves paths within the mount. Paths are byte strings and start with '/', the mount's root.
@@ -26,6 +28,9 @@ final class WarmupPathResolver {
   private final WarmupNamespace tree;
   private final ByteString mountPoint;
 
+  /** The directory that replaces the root, if any. */
+  private final @Nullable InodeId top;
+
   /** The path cannot be resolved within the mount; this is not a transient error. */
   static final class UnresolvablePathException extends IOException {
     private static final long serialVersionUID = 1;
@@ -39,8 +44,21 @@ final class WarmupPathResolver {
    * @param mountPoint the prefix of absolute symbolic links that point into the mount
    */
   WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint) {
+    this(tree, mountPoint, null);
+  }
+
+  private WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint, @Nullable InodeId top) {
     this.tree = tree;
     this.mountPoint = mountPoint;
+    this.top = top;
+  }
+
+  /** Returns a resolver that is confined to the subtree, if there is one. */
+  WarmupPathResolver within(@Nullable WarmupSubtree subtree) {
+    return subtree == null
+        ? this
+        : new WarmupPathResolver(
+            tree, ByteString.copyFromUtf8(subtree.mountPoint()), new InodeId(subtree.inode()));
   }
 
   static ByteString join(ByteString directory, ByteString name) {
@@ -54,7 +72,8 @@ final class WarmupPathResolver {
    * @throws ErrorCodeException ENOENT or ENOTDIR; other errors if a lookup failed
    */
   Attributes resolve(ByteString path) throws IOException {
-    Deque<Attributes> ancestors = new ArrayDeque<>(List.of(tree.root()));
+    Deque<Attributes> ancestors =
+        new ArrayDeque<>(List.of(top == null ? tree.root() : tree.attributes(top)));
     Deque<ByteString> left = new ArrayDeque<>(FileNameCodec.names(path));
     int links = 0;
     while (!left.isEmpty()) {

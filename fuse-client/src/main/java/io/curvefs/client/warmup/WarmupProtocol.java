@@ -16,8 +16,8 @@ import tools.jackson.core.JacksonException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * The warmup protocol between commands and a mount, carried by xattrs of the mount's root. All
- * names start with {@link #PREFIX}.
+ * The warmup protocol between commands and a mount, carried by xattrs of the mount's root or of a
+ * bind-mounted directory ({@link WarmupSubtree}). All names start with {@link #PREFIX}.
  *
  * <ul>
  *   <li>Set {@code part} to a token, a newline and bytes, repeatedly if necessary. The concatenated

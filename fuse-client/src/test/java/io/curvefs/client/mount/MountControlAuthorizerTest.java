@@ -68,7 +68,8 @@ class MountControlAuthorizerTest {
 
   private static boolean may(int mode, int uid, Integer... groups) {
     try {
-      new MountControlAuthorizer(MOUNTER, () -> root(mode)).require(new User(uid, Set.of(groups)));
+      new MountControlAuthorizer(MOUNTER, InodeId.ROOT, inode -> root(mode))
+          .require(new User(uid, Set.of(groups)));
       return true;
     } catch (ErrorCodeException e) {
       assertThat(e.errorCode()).isEqualTo(ErrorCode.EACCES);
@@ -112,7 +113,8 @@ class MountControlAuthorizerTest {
     MountControlAuthorizer rights =
         new MountControlAuthorizer(
             MOUNTER,
-            () -> {
+            InodeId.ROOT,
+            inode -> {
               throw new ErrorCodeException(ErrorCode.TIMED_OUT);
             });
     assertThatThrownBy(() -> rights.require(new User(OTHER, Set.of())))
@@ -121,8 +123,8 @@ class MountControlAuthorizerTest {
 
   private static String outcome(int uid, String name, boolean sets) {
     try {
-      new MountControlAuthorizer(MOUNTER, () -> root(0755))
-          .check(new User(uid, Set.of()), name, sets);
+      new MountControlAuthorizer(MOUNTER, InodeId.ROOT, inode -> root(0755))
+          .check(new User(uid, Set.of()), InodeId.ROOT, name, sets);
       return "ok";
     } catch (ErrorCodeException e) {
       return e.errorCode().name();
@@ -152,5 +154,27 @@ class MountControlAuthorizerTest {
     assertThat(outcome(OWNER, name, sets)).isEqualTo("ok");
     assertThat(outcome(OTHER, name, sets)).isEqualTo(otherUser);
     assertThat(outcome(CallerCredentials.UNKNOWN, name, sets)).isEqualTo(unknownCaller);
+  }
+
+  @Test
+  void write_access_to_a_subdirectory_permits_only_requests_that_are_confined_to_it()
+      throws ErrorCodeException {
+    InodeId project = new InodeId(77);
+    MountControlAuthorizer authorizer =
+        new MountControlAuthorizer(
+            MOUNTER, InodeId.ROOT, inode -> root(inode.equals(project) ? 0775 : 0755));
+    User member = new User(OTHER, Set.of(GROUP));
+
+    authorizer.check(member, project, "curvefs.warmup.add", true);
+    assertThat(authorizer.admits(member)).isFalse();
+    for (String name : Set.of("curvefs.warmup.op", "curvefs.drop_caches", "curvefs.writeback")) {
+      assertThatThrownBy(() -> authorizer.check(member, project, name, true))
+          .hasMessageContaining("only root");
+    }
+    assertThatThrownBy(
+            () ->
+                authorizer.check(
+                    new User(OTHER, Set.of()), project, "curvefs.warmup.say.add.MQ", false))
+        .hasMessageContaining("only root");
   }
 }

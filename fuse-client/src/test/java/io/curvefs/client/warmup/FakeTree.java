@@ -148,6 +148,11 @@ final class FakeTree implements WarmupNamespace {
   }
 
   @Override
+  public synchronized Attributes attributes(InodeId inode) {
+    return inodes.get(inode.value());
+  }
+
+  @Override
   public synchronized Attributes child(InodeId parent, ByteString name) throws ErrorCodeException {
     lookups.incrementAndGet();
     Long child = directories.get(parent.value()).get(name.toStringUtf8());

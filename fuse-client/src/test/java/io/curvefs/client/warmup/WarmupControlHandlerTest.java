@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.warmup.WarmupControlHandler.Scope;
+import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -48,7 +51,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
     tree.file(root, "new\nline", 10);
     WarmupJobScheduler jobs = open();
     for (boolean readOnly : List.of(false, true)) {
-      WarmupControlHandler attributes = new WarmupControlHandler(jobs, readOnly);
+      WarmupControlHandler attributes = new WarmupControlHandler(jobs);
       ByteString all =
           ByteString.copyFrom(WarmupProtocol.json(add()))
               .concat(ByteString.copyFromUtf8("\0/new\nline\0/none\0"));
@@ -60,27 +63,29 @@ class WarmupControlHandlerTest extends JobsInMemory {
       tell(attributes, readOnly, "add", token.getBytes(java.nio.charset.StandardCharsets.UTF_8));
       WarmupProtocol.AddResponse answer =
           WarmupProtocol.parse(
-              attributes.get("answer." + token).toByteArray(), WarmupProtocol.AddResponse.class);
+              attributes.get(Scope.ROOT, "answer." + token).toByteArray(),
+              WarmupProtocol.AddResponse.class);
       assertThat(answer.refusal()).isEmpty();
       WarmupJobStatus job = end(jobs, answer.job());
 
       assertThat(job.filesCached()).isEqualTo(1);
       assertThat(
               WarmupProtocol.parse(
-                  attributes.get("job." + job.id()).toByteArray(), WarmupJobStatus.class))
+                  attributes.get(Scope.ROOT, "job." + job.id()).toByteArray(),
+                  WarmupJobStatus.class))
           .isEqualTo(job);
       assertThat(listed(attributes)).contains(job);
       WarmupJobScheduler.ResultPage failed =
-          WarmupProtocol.parseRecords(attributes.get("failed." + job.id() + ".0").toByteArray());
+          WarmupProtocol.parseRecords(
+              attributes.get(Scope.ROOT, "failed." + job.id() + ".0").toByteArray());
       assertThat(named(failed)).containsOnlyKeys("/none");
     }
-    assertThat(new WarmupControlHandler(jobs, false).get("say.cancel.MQ")).isNull();
   }
 
   private static List<WarmupJobStatus> listed(WarmupControlHandler attributes) throws IOException {
     return WarmupProtocol.jobs(
         name -> {
-          ByteString value = attributes.get(name);
+          ByteString value = attributes.get(Scope.ROOT, name);
           assertThat(value == null ? 0 : value.size()).isLessThanOrEqualTo(64 << 10);
           return value == null ? null : value.toByteArray();
         });
@@ -104,7 +109,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
       ids.add(begin(jobs, wordy, "/f"));
     }
 
-    assertThat(listed(new WarmupControlHandler(jobs, false)).stream().map(WarmupJobStatus::id))
+    assertThat(listed(new WarmupControlHandler(jobs)).stream().map(WarmupJobStatus::id))
         .containsExactlyElementsOf(ids);
     ByteString lines = new WarmupXattrs(jobs, "/mnt", (file, part) -> {}).list();
     assertThat(lines.size()).isLessThanOrEqualTo(64 << 10);
@@ -121,9 +126,91 @@ class WarmupControlHandlerTest extends JobsInMemory {
     if (readOnly) {
       String name = WarmupProtocol.readOnlyCommandName(verb, value);
       assertThat(name.length()).isLessThanOrEqualTo(255);
-      assertThat(attributes.get(name.substring(WarmupProtocol.PREFIX.length()))).isNotNull();
+      assertThat(attributes.get(Scope.ROOT, name.substring(WarmupProtocol.PREFIX.length())))
+          .isNotNull();
     } else {
-      assertThat(attributes.set(verb, ByteString.copyFrom(value))).isTrue();
+      assertThat(attributes.set(Scope.ROOT, verb, ByteString.copyFrom(value))).isTrue();
+    }
+  }
+
+  /**
+   * Submits a job through a bind mount at /data. The request names the root's inode, which must be
+   * ignored.
+   */
+  private AddResponse submit(
+      WarmupControlHandler handler, Scope scope, WarmupJobRequest request, String paths)
+      throws IOException {
+    byte[] json =
+        WarmupProtocol.json(request.withSubtree(new WarmupSubtree(root.value(), "/data")));
+    ByteString head = ByteString.copyFrom(WarmupProtocol.part("token", json, 0, json.length));
+    handler.set(scope, "part", head.concat(ByteString.copyFromUtf8("\0" + paths + "\0")));
+    handler.set(scope, "add", ByteString.copyFromUtf8("token"));
+    return WarmupProtocol.parse(
+        handler.get(scope, "answer.token").toByteArray(), AddResponse.class);
+  }
+
+  @Test
+  void a_job_of_a_subdirectory_stays_within_it_and_is_saved_with_it() throws IOException {
+    InodeId project = tree.directory(root, "project");
+    tree.file(root, "outside", 10);
+    tree.file(project, "file", 10);
+    tree.link(project, "absolute", "/data/file");
+    tree.link(project, "up", "../outside");
+    tree.link(project, "host", "/mnt/outside");
+    WarmupJobScheduler first = open();
+    int id =
+        submit(
+                new WarmupControlHandler(first),
+                new Scope(project, () -> false),
+                add(),
+                "/\0/../outside")
+            .job();
+    end(first, id);
+    first.close();
+
+    WarmupJobScheduler second = open();
+    WarmupJobStatus job = end(second, id);
+
+    assertThat(job.request().subtree()).isEqualTo(new WarmupSubtree(project.value(), "/data"));
+    assertThat(job.filesCached()).isEqualTo(2);
+    assertThat(named(second.skipped(id, 0))).containsOnlyKeys("/up", "/host", "/../outside");
+  }
+
+  @Test
+  void a_subdirectory_exposes_only_its_own_jobs() throws IOException {
+    Scope project = new Scope(tree.directory(root, "project"), () -> false);
+    Scope other = new Scope(tree.directory(root, "other"), () -> false);
+    WarmupControlHandler handler = new WarmupControlHandler(open());
+    int own = submit(handler, project, add(), "/").job();
+
+    for (Scope scope : List.of(Scope.ROOT, other)) {
+      int id = submit(handler, scope, add(), "/").job();
+      assertThat(handler.get(project, "job." + id)).isNull();
+      assertThatThrownBy(() -> handler.get(project, "failed." + id + ".0"))
+          .isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> handler.set(project, "cancel", ByteString.copyFromUtf8("" + id)))
+          .isInstanceOf(ErrorCodeException.class);
+    }
+    assertThat(WarmupProtocol.jobs(name -> handler.get(project, name).toByteArray()))
+        .extracting(WarmupJobStatus::id)
+        .containsExactly(own);
+    assertThat(listed(handler)).hasSize(3);
+  }
+
+  @Test
+  void pinning_and_evicting_through_a_subdirectory_need_permission_on_the_root()
+      throws IOException {
+    InodeId project = tree.directory(root, "project");
+    WarmupControlHandler handler = new WarmupControlHandler(open());
+
+    for (WarmupJobRequest request :
+        List.of(
+            with(true, false, WarmupShare.ALL, 0),
+            WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK),
+            WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTierSelection.DISK))) {
+      assertThat(submit(handler, new Scope(project, () -> false), request, "/").refusal())
+          .contains("permission denied");
+      assertThat(submit(handler, new Scope(project, () -> true), request, "/").job()).isPositive();
     }
   }
 }
