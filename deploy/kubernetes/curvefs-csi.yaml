@@ -187,6 +187,7 @@ spec:
             - --endpoint=/csi/csi.sock
             - --mounter=/csi/mounter.sock
             - --node-id=$(NODE_NAME)
+            - --registration-dir=/var/lib/kubelet/plugins_registry
             - --name=csi.curvefs.io
             - --meta=METASERVERS
           env:
@@ -197,19 +198,9 @@ spec:
           volumeMounts:
             - {name: sockets, mountPath: /csi}
             - {name: kubelet, mountPath: "/var/lib/kubelet", mountPropagation: Bidirectional}
-        - name: registrar
-          image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
-          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
-          args:
-            - --csi-address=/csi/csi.sock
-            - --kubelet-registration-path=/var/lib/kubelet/plugins/csi.curvefs.io/csi.sock
-          volumeMounts:
-            - {name: sockets, mountPath: /csi}
-            - {name: registration, mountPath: /registration}
       volumes:
         - {name: sockets, hostPath: {path: "/var/lib/kubelet/plugins/csi.curvefs.io", type: DirectoryOrCreate}}
         - {name: kubelet, hostPath: {path: "/var/lib/kubelet", type: Directory}}
-        - {name: registration, hostPath: {path: "/var/lib/kubelet/plugins_registry", type: Directory}}
 
 ---
 # Source: curvefs-csi/templates/controller.yaml

@@ -153,4 +153,5 @@ sidecars:
     requests: {cpu: 10m, memory: 32Mi}
   provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
-  registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
+  # An image of csi-node-driver-registrar. If empty, the node service registers itself with the kubelet.
+  registrar: ""

@@ -27,6 +27,9 @@ spec:
             - --endpoint=/csi/csi.sock
             - --mounter=/csi/mounter.sock
             - --node-id=$(NODE_NAME)
+            {{- if not .Values.sidecars.registrar }}
+            - --registration-dir={{ .Values.kubeletDir }}/plugins_registry
+            {{- end }}
             {{- include "curvefs.arguments" . | nindent 12 }}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -36,6 +39,7 @@ spec:
           volumeMounts:
             - {name: sockets, mountPath: /csi}
             - {name: kubelet, mountPath: {{ .Values.kubeletDir | quote }}, mountPropagation: Bidirectional}
+        {{- if .Values.sidecars.registrar }}
         - name: registrar
           {{- include "curvefs.sidecar" (list . .Values.sidecars.registrar) | nindent 10 }}
           args:
@@ -44,7 +48,10 @@ spec:
           volumeMounts:
             - {name: sockets, mountPath: /csi}
             - {name: registration, mountPath: /registration}
+        {{- end }}
       volumes:
         - {name: sockets, hostPath: {path: {{ include "curvefs.sockets" . | quote }}, type: DirectoryOrCreate}}
         - {name: kubelet, hostPath: {path: {{ .Values.kubeletDir | quote }}, type: Directory}}
+        {{- if .Values.sidecars.registrar }}
         - {name: registration, hostPath: {path: "{{ .Values.kubeletDir }}/plugins_registry", type: Directory}}
+        {{- end }}

@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -76,6 +77,14 @@ public final class CsiCommand extends MetaServerRequestCommand {
           "Socket of the node's mounter. Without it, mounts run in this container and stop"
               + " with it.")
   private @Nullable String mounter;
+
+  @Option(
+      names = "--registration-dir",
+      paramLabel = "DIR",
+      description =
+          "With --mounter: the kubelet's plugins_registry directory. The driver registers itself"
+              + " there, and needs no registrar sidecar.")
+  private @Nullable String registrationDirectory;
 
   @Option(
       names = "--state-dir",
@@ -152,11 +161,30 @@ public final class CsiCommand extends MetaServerRequestCommand {
     }
     List<ServerServiceDefinition> services = services();
     CsiServer.warmUp();
+    serve(socket, services);
+    if (registrationDirectory != null) {
+      runRegistered(
+          socket("--registration-dir", registrationDirectory + "/" + name + "-reg.sock"), services);
+    }
+    new CountDownLatch(1).await(); // block until the process is terminated
+    return 0;
+  }
+
+  private static void serve(Path socket, List<ServerServiceDefinition> services)
+      throws IOException {
     CsiServer server = new CsiServer(socket, services);
     Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));
     System.out.println("serving CSI at " + socket);
-    new CountDownLatch(1).await(); // block until the process is terminated
-    return 0;
+  }
+
+  /** Serves the kubelet until a registration fails. The container's restart then retries it. */
+  private void runRegistered(Path socket, List<ServerServiceDefinition> services)
+      throws IOException {
+    CompletableFuture<String> failure = new CompletableFuture<>();
+    List<ServerServiceDefinition> all = new ArrayList<>(services);
+    all.add(KubeletRegistrationService.of(name, failure::complete));
+    serve(socket, all);
+    throw new IOException("the kubelet could not register the driver: " + failure.join());
   }
 
   private void runReplaceable(Path socket, CsiHandoverDirectory handover)
@@ -183,6 +211,10 @@ public final class CsiCommand extends MetaServerRequestCommand {
     }
     if (mounter != null && (role == CsiRole.CONTROLLER || role == CsiRole.MOUNTER)) {
       throw new IllegalArgumentException("option --mounter is for the roles node and all");
+    }
+    if (registrationDirectory != null && mounter == null) {
+      // A failed registration ends the container, which must therefore hold no mounts.
+      throw new IllegalArgumentException("option --registration-dir needs --mounter");
     }
     if (handoverDirectory != null && role != CsiRole.MOUNTER) {
       throw new IllegalArgumentException("option --handover-dir is for the role mounter");

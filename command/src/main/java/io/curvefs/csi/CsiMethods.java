@@ -90,10 +90,15 @@ public final class CsiMethods {
 
   private static <Q extends MessageLite, A extends MessageLite> MethodDescriptor<Q, A> unary(
       String name, Q request, A response) {
+    return method("csi.v1." + name, request, response);
+  }
+
+  static <Q extends MessageLite, A extends MessageLite> MethodDescriptor<Q, A> method(
+      String fullName, Q request, A response) {
     return MethodDescriptor.newBuilder(
             new ProtobufMarshaller<>(request), new ProtobufMarshaller<>(response))
         .setType(MethodDescriptor.MethodType.UNARY)
-        .setFullMethodName("csi.v1." + name)
+        .setFullMethodName(fullName)
         .build();
   }
 

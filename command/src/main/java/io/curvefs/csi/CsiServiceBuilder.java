@@ -30,7 +30,11 @@ final class CsiServiceBuilder {
   }
 
   CsiServiceBuilder(String name) {
-    this.definition = ServerServiceDefinition.builder("csi.v1." + name);
+    this(ServerServiceDefinition.builder("csi.v1." + name));
+  }
+
+  CsiServiceBuilder(ServerServiceDefinition.Builder definition) {
+    this.definition = definition;
   }
 
   @CanIgnoreReturnValue
