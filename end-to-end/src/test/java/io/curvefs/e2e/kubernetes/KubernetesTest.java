@@ -138,7 +138,7 @@ class KubernetesTest {
 
   @Test
   @Order(6)
-  void a_drain_waits_for_the_write_back_journal() {
+  void a_drain_and_an_uninstallation_wait_for_the_write_back_journal() {
     String drain = "kubectl drain node --force --pod-selector=workload=checkpoint";
     cluster.run("kill -STOP $(< /run/curvefs.pid)"); // the S3 server
     cluster.run(
@@ -148,6 +148,10 @@ class KubernetesTest {
     cluster.tryRun(drain + " --timeout=5s");
     cluster.await("kubectl logs daemonset/curvefs-node | grep 'ABORTED.*write-back journal'");
     assertThat(cluster.tryRun(drain + " --timeout=5s").err()).contains("pending pods");
+
+    cluster.run("kubectl uncordon node");
+    assertUninstallIsRefusedFor("checkpoint");
+    cluster.run("helm rollback curvefs $(helm history curvefs -o json | jq last.revision)");
 
     cluster.run("kill -CONT $(< /run/curvefs.pid)");
     assertThat(cluster.run(drain)).contains("drained");
@@ -175,9 +179,7 @@ class KubernetesTest {
   @Test
   @Order(8)
   void uninstalling_is_refused_while_pods_use_volumes_and_then_leaves_no_pod_mount_or_token() {
-    assertThat(cluster.tryRun("helm uninstall curvefs").exit()).isNotZero();
-    assertThat(cluster.run("kubectl logs job/curvefs-check-unused"))
-        .contains("curvefs/writer", "curvefs/member");
+    assertUninstallIsRefusedFor("member");
 
     cluster.run("kubectl delete pods -l workload");
     cluster.run("helm uninstall curvefs");
@@ -217,6 +219,11 @@ class KubernetesTest {
     String pods = cluster.run("kubectl get pods -o name" + MOUNTERS);
     assertThat(pods).hasLineCount(1);
     return pods;
+  }
+
+  private static void assertUninstallIsRefusedFor(String pod) {
+    assertThat(cluster.tryRun("helm uninstall curvefs").exit()).isNotZero();
+    assertThat(cluster.run("kubectl logs job/curvefs-check-unused")).contains("curvefs/" + pod);
   }
 
   /** Asserts that the writer makes progress, has never failed, and has lost no record. */
