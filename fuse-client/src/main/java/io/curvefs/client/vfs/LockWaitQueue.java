@@ -156,7 +156,9 @@ final class LockWaitQueue implements AutoCloseable {
           }
           synchronized (this) {
             if (!waits.remove(inode, List.of())) {
-              retry(inode);
+              if (waitsFor(inode).stream().anyMatch(wait -> wait.stage != Stage.QUEUED)) {
+                retry(inode);
+              }
               schedule(inode, BACKOFF_MILLIS.after(pauseMillis));
             }
           }

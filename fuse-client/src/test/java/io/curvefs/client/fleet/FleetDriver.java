@@ -13,6 +13,7 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.libc.SystemCall;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.Gauge;
@@ -49,6 +50,8 @@ public final class FleetDriver {
   private static final int PREPARING_THREADS = 32;
   private static final int SAMPLE_SECONDS = 10;
   private static final int FAILURES_LOGGED_MAX = 100;
+  private static final int PR_FUTEX_HASH = 78;
+  private static final int PR_FUTEX_HASH_SET_SLOTS = 1;
   private static final Path LOCK = Path.of("lock");
 
   private final MountSourceAddress source;
@@ -98,6 +101,7 @@ public final class FleetDriver {
 
   /** Arguments: SOCKET SERVERS/NAME MOUNT_OPTIONS FIRST_HOST HOSTS. */
   public static void main(String[] args) throws Exception {
+    enlargeFutexHash();
     FleetDriver driver =
         new FleetDriver(args[1], args[2], Integer.parseInt(args[3]), Integer.parseInt(args[4]));
     try (SocketChannel channel = SocketChannel.open(UnixDomainSocketAddress.of(args[0]));
@@ -112,6 +116,15 @@ public final class FleetDriver {
       }
     }
     System.exit(0);
+  }
+
+  /**
+   * Recent kernels size a process's futex hash by its cores, so with thousands of threads each
+   * wakeup walks a long chain. Older ones reject the call.
+   */
+  private static void enlargeFutexHash() {
+    long prctl = System.getProperty("os.arch").equals("aarch64") ? 167 : 157;
+    SystemCall.invoke(prctl, PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, 1 << 15, 0, 0);
   }
 
   private void run(String step, Scanner arguments) throws IOException {

@@ -8,6 +8,7 @@ import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.SetLock;
+import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -18,6 +19,17 @@ import java.util.Set;
  */
 public final class FileLockRows {
 
+  private static final int LARGE_ROW_LOCKS = 64;
+
+  private record ParsedRow(ByteBuffer encoded, HeldLocks locks) {}
+
+  /**
+   * The large row that was last written, which each grant of a widely shared lock reads several
+   * times. It is matched by content, so it is never stale, whichever store it came from.
+   */
+  private static volatile ParsedRow lastLarge =
+      new ParsedRow(ByteBuffer.allocate(0), HeldLocks.getDefaultInstance());
+
   private FileLockRows() {}
 
   /** The locks that are held on a file. */
@@ -27,8 +39,15 @@ public final class FileLockRows {
 
   /** The held and the expired locks of a file. */
   public static HeldLocks row(RowView rows, int fileSystem, long inode) {
-    HeldLocks row = rows.get(RowKeys.fileLocks(fileSystem, inode), HeldLocks.parser());
-    return row == null ? HeldLocks.getDefaultInstance() : row;
+    byte[] key = RowKeys.fileLocks(fileSystem, inode);
+    byte[] value = rows.get(key);
+    if (value == null) {
+      return HeldLocks.getDefaultInstance();
+    }
+    ParsedRow last = lastLarge;
+    return last.encoded.equals(ByteBuffer.wrap(value))
+        ? last.locks
+        : new RowView.Row(key, value).parse(HeldLocks.parser());
   }
 
   static void set(WriteSet rows, int fileSystem, int session, SetLock set)
@@ -90,7 +109,11 @@ public final class FileLockRows {
     if (row.getLocksCount() + row.getExpiredCount() == 0) {
       rows.delete(key);
     } else {
-      rows.put(key, row.toByteArray());
+      byte[] value = row.toByteArray();
+      if (row.getLocksCount() >= LARGE_ROW_LOCKS) {
+        lastLarge = new ParsedRow(ByteBuffer.wrap(value), row);
+      }
+      rows.put(key, value);
     }
   }
 }
