@@ -27,7 +27,7 @@ public final class TierWriteQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(TierWriteQueue.class);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
 
-  /** What may be queued however slow the tier is, so that a burst of read-ahead is not dropped. */
+  /** The minimum queue capacity, so that a slow tier does not drop a burst of read-ahead. */
   static final long BURST_BYTES = 256L << 20;
 
   /** Beyond a burst, the queue holds what the tier writes in about this time. */

@@ -34,7 +34,7 @@ public final class WarmupControlHandler {
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
   /**
-   * What a request may see and do.
+   * The scope and permissions of a request.
    *
    * @param directory the inode that received the request, or null for the mount's root. Other
    *     inodes expose only the jobs that were submitted through them.

@@ -27,7 +27,7 @@ public final class FileLockQueues {
   /** How long a dead waiter delays those behind it. */
   static final Duration TURN = Duration.ofSeconds(2);
 
-  /** How long a waiter that was told to renew its request keeps its place. */
+  /** The grace period in which a waiter can renew its request and keep its queue position. */
   static final Duration RENEWAL = Duration.ofSeconds(10);
 
   private static final int WAITERS_MAX = 200_000;
