@@ -1,11 +1,14 @@
 """The builds, metaservers and mounts that are measured."""
 
+import contextlib
+import http.client
 import json
 import os
 import re
 import shlex
 import subprocess
 import uuid
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -18,6 +21,7 @@ RAFT_GROUPS = 4  # the coordinator and the default data groups
 FILE_SYSTEM = "bench"
 KEYS = "--access-key", "access", "--secret-key", "secret"
 UNMOUNT_SECONDS_MAX = 20
+LIVENESS = "HEARTBEAT", "KEEP_OPEN", "polls"
 
 
 @dataclass(eq=False)
@@ -166,6 +170,24 @@ class Mount(Directory):
 
     def drop_caches(self, only_memory: bool = False) -> None:
         os.getxattr(self.root, f"curvefs.drop_caches.{'memory' if only_memory else 1}")
+
+
+def server_counters(port: int) -> Counter[str]:
+    """Returns the requests by operation, the lease polls, the proposed Raft entries, the log writes and the groups led."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    counters: Counter[str] = Counter()
+    for pattern in (
+        r'server_requests_seconds_count\S*operation="(\w+)"',
+        "server_lease_(polls)_total",
+        "raft_(entries)_total",
+        "raft_(log_writes)_seconds_count",
+        "raft_(leader){",
+    ):
+        for name, value in re.findall(rf"(?m)^curvefs_{pattern}\S* (\d\S*)$", page):
+            counters[name] += int(float(value))
+    return counters
 
 
 def detach(mount_point: Path) -> None:

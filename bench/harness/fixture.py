@@ -49,7 +49,14 @@ class Fixture:
         return store
 
     def cluster(
-        self, build: Build, *, host: Host | None = None, auth: bool = True, empty: bool = False, existing: str = ""
+        self,
+        build: Build,
+        *,
+        host: Host | None = None,
+        auth: bool = True,
+        empty: bool = False,
+        existing: str = "",
+        metaservers: int | None = None,
     ) -> Cluster:
         """Starts metaservers with a file system in the store, or with none if empty. 'existing' is HOST:PORT/NAME."""
         require(os.geteuid() == 0, "mounting needs root: use sudo")
@@ -62,7 +69,7 @@ class Fixture:
         if not existing:
             progress(f"starting a cluster of {build.name}")
             self.results["cluster"] = {"metaservers": self.options.metaservers, "auth": not self.options.no_auth}
-            cluster.start(self.options.metaservers, auth and not self.options.no_auth)
+            cluster.start(metaservers or self.options.metaservers, auth and not self.options.no_auth)
         if endpoint:
             cluster.curvefs("fs", "create", FILE_SYSTEM, "--bucket", cluster.bucket, "--endpoint", endpoint, *KEYS)
         return cluster

@@ -19,6 +19,7 @@ COSTS: dict[str, Callable[[Json], float]] = {
     "Metadata requests": lambda run: sum(run["requests"].values()),
     "Liveness requests/s": lambda run: run["liveness_per_second"],
     "Raft entries": lambda run: run["raft_entries"],
+    "Log writes": lambda run: run["raft_log_writes"],
     "Metadata MB": lambda run: run["metadata_bytes"] / 1e6,
     "Failed calls": lambda run: run["failed_calls"],
     "Expired sessions": lambda run: run["expired_sessions"],

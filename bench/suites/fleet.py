@@ -1,7 +1,6 @@
 """Requests, Raft entries and server CPU for each phase of one training job on many hosts, without FUSE."""
 
 import contextlib
-import http.client
 import math
 import os
 import re
@@ -12,7 +11,7 @@ from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterator
 
-from harness.cluster import FILE_SYSTEM, Build, Cluster, System
+from harness.cluster import FILE_SYSTEM, LIVENESS, Build, Cluster, System, server_counters
 from harness.fixture import Fixture
 from harness.host import BenchError, Host, install, require
 from harness.options import Parser, at_least
@@ -20,7 +19,6 @@ from harness.options import Parser, at_least
 SMOKE = "--tls --hosts=3 --per-process=2 --modules=10 --samples=20 --log-seconds=2"
 RANKS = 8
 PAGE_ENTRIES = 2048
-LIVENESS = "HEARTBEAT", "KEEP_OPEN", "polls"
 LEASE_SECONDS = 10
 UNLEASED_SECONDS = 4  # a directory is not leased for a while after a change
 C1_ONLY = "-XX:TieredStopAtLevel=1"
@@ -80,23 +78,6 @@ class Driver:
             raise BenchError("a step of the job exceeded --timeout") from error
         require(words, f"a driver exited:\n{self.process.logged()[-2000:]}")
         self.counters = Counter({name: int(float(value)) for name, value in zip(words[::2], words[1::2], strict=True)})
-
-
-def server_counters(port: int) -> Counter[str]:
-    """Returns the requests by operation, the lease polls, the proposed Raft entries and the number of groups led."""
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-        connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
-    counters: Counter[str] = Counter()
-    for pattern in (
-        r'server_requests_seconds_count\S*operation="(\w+)"',
-        "server_lease_(polls)_total",
-        "raft_(entries)_total",
-        "raft_(leader){",
-    ):
-        for name, value in re.findall(rf"(?m)^curvefs_{pattern}\S* (\d\S*)$", page):
-            counters[name] += int(float(value))
-    return counters
 
 
 class Job(System):

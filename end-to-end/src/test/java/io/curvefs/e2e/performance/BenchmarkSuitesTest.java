@@ -138,7 +138,8 @@ class BenchmarkSuitesTest {
         "restarts",
         "shared-cache",
         "small-files --metaservers=3",
-        "volumes"
+        "volumes",
+        "workspace"
       })
   void a_suite_measures_its_rows(String suite) {
     Shell.run("chmod", "755", data).ok(); // the posix suite reads as another user
