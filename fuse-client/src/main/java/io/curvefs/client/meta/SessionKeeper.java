@@ -252,6 +252,7 @@ final class SessionKeeper implements AutoCloseable {
                 OpenSessionRequest.newBuilder()
                     .setFileSystem(fileSystem)
                     .setUuid(routes.fileSystem().getUuid())
+                    .setInlineBlocks(true)
                     .setSession(description)),
         deadline);
   }
@@ -443,6 +444,7 @@ final class SessionKeeper implements AutoCloseable {
                             .setPid(description.getPid())
                             .setVersion(description.getVersion())
                             .setCsiVolume(description.getCsiVolume())
+                            .setInlineBlocks(true)
                             .setCrashes(state.crashes())
                             .setUpgrades(state.upgrades()))),
         deadline);

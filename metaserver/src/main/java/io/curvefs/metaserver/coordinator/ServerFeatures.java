@@ -56,8 +56,11 @@ public final class ServerFeatures {
   /** Servers understand the requests that keep the cost for each mount constant in a large job. */
   public static final int FLEET = 14;
 
+  /** Servers support the features of format version 7; see {@link FormatVersionGate}. */
+  public static final int FORMAT_7 = 15;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FLEET;
+  public static final int CURRENT = FORMAT_7;
 
   private ServerFeatures() {}
 }

@@ -37,6 +37,12 @@ public interface PartitionPlacement {
    */
   int trashSeconds(int fileSystem) throws ErrorCodeException;
 
+  /**
+   * Returns the epoch in which a group may accept inline blocks, or 0 if it may not. The epoch may
+   * have ended, which only {@code SmallWritesFence} can tell.
+   */
+  long smallWritesEpoch(int fileSystem, RaftGroupId group);
+
   /** Whether the replicas of all metaservers understand {@code Mutation.era}. */
   boolean haveEras();
 

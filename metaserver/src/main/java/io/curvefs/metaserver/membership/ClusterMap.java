@@ -16,6 +16,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.slice.SmallWritesStates;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -171,6 +172,16 @@ public final class ClusterMap implements PartitionPlacement {
   @Override
   public int trashSeconds(int fileSystem) throws ErrorCodeException {
     return fileSystem(fileSystem).getTrashSeconds();
+  }
+
+  @Override
+  public long smallWritesEpoch(int fileSystem, RaftGroupId group) {
+    FileSystem found = fileSystems.getOrDefault(fileSystem, FileSystem.getDefaultInstance());
+    // a group that got its first partition after the epoch ended has no fence
+    return SmallWritesStates.isActive(found)
+            && found.getPartitionGroupsList().contains(group.value())
+        ? found.getSmallWrites().getEpoch()
+        : 0;
   }
 
   @Override

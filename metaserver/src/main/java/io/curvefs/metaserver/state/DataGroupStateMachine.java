@@ -71,6 +71,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           new SpaceEntryApplier(rows, index).expire(entry.getExpireSession().getSession());
           yield applied();
         }
+        case FENCE_SMALL_WRITES -> {
+          SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
+          yield applied();
+        }
         case CREATE_PARTITION -> createPartition(entry.getCreatePartition(), entry.getTime(), rows);
         case DROP_FILE_SYSTEM -> drop(entry.getDropFileSystem(), rows);
         case RECLAIM_ORPHANS -> reclaim(entry.getReclaimOrphans(), entry.getTime(), index, rows);
@@ -110,6 +114,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
         return answered;
       }
     }
+    SmallWritesFence.check(rows, mutation);
     EffectApplier applier =
         new EffectApplier(
             rows,

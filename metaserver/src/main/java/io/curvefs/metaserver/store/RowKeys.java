@@ -23,6 +23,7 @@ public final class RowKeys {
   private static final byte RENAME_LOCK = 0x51;
   private static final byte QUOTA_USE = 0x52;
   private static final byte RECOUNT = 0x53;
+  private static final byte SMALL_WRITES_FENCE = 0x54;
   private static final byte GARBAGE = 0x60;
   private static final byte BITMAP = 0x61;
   private static final byte HELD_BLOCK_GROUP = 0x62;
@@ -126,6 +127,10 @@ public final class RowKeys {
     return key(XATTR, fileSystem, inode, 0).array();
   }
 
+  public static byte[] smallWritesFence(int fileSystem) {
+    return table(SMALL_WRITES_FENCE, fileSystem);
+  }
+
   public static byte[] partition(int fileSystem, int partition) {
     return ByteBuffer.allocate(9).put(PARTITION).putInt(fileSystem).putInt(partition).array();
   }
@@ -161,6 +166,7 @@ public final class RowKeys {
         table(SHARED_SLICE, fileSystem),
         table(LAST_SHARING, fileSystem),
         table(FILE_LOCKS, fileSystem),
+        table(SMALL_WRITES_FENCE, fileSystem),
         table(QUOTA_USE, fileSystem),
         table(RECOUNT, fileSystem));
   }

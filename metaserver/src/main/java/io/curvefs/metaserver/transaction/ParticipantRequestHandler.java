@@ -57,6 +57,8 @@ public final class ParticipantRequestHandler {
       case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
       case CREATE_PARTITION ->
           propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));
+      case FENCE_SMALL_WRITES ->
+          propose(group, leadership, entry.setFenceSmallWrites(request.getFenceSmallWrites()));
       case DROP_FILE_SYSTEM ->
           propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()));
       case EXPIRE_SESSION -> {

@@ -32,6 +32,11 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlac
   }
 
   @Override
+  public long smallWritesEpoch(int fileSystem, RaftGroupId group) {
+    return 1;
+  }
+
+  @Override
   public boolean haveEras() {
     return true;
   }
