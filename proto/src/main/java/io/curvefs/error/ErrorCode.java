@@ -82,6 +82,8 @@ public enum ErrorCode {
   CHANGED(1019, "the file was changed concurrently"),
   /** Like ENOSPC, but deleted files that are still open hold blocks until their last close. */
   SPACE_HELD_OPEN(1020, "no space left, except in deleted files that are still open"),
+  /** The leader accepts no inline blocks now: the sender must upload them and commit again. */
+  INLINE_DECLINED(1021, "small writes are not accepted now"),
   /** The metaserver is not, or is no longer, a member of the cluster. */
   NO_MEMBER(1040, "not a metaserver of the cluster"),
   /** Authentication is enabled, and the client presented no token for this cluster. */

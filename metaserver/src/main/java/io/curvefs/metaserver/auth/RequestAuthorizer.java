@@ -102,6 +102,8 @@ public record RequestAuthorizer(
           GET_SHARED,
           GET_LOST_REPLY,
           GET_CONTENTS,
+          GET_INLINE_BLOCK,
+          DRAIN_INLINE_BLOCKS,
           KIND_NOT_SET ->
           false;
     };

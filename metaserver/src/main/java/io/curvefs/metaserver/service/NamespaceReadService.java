@@ -242,7 +242,15 @@ record NamespaceReadService(
       }
       case GET_SHARED ->
           PagedRowScanner.of(group.rows(), fileSystem).shared(request.getGetShared());
-      case OPEN, GET_VERSIONS, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
+      case OPEN,
+          GET_VERSIONS,
+          GET_SPACE,
+          CHECK_SPACE,
+          GET_DISCARDS,
+          GET_LOST_REPLY,
+          GET_INLINE_BLOCK,
+          DRAIN_INLINE_BLOCKS,
+          KIND_NOT_SET ->
           throw new ErrorCodeException(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the read request");
     };
@@ -269,6 +277,8 @@ record NamespaceReadService(
       case OPEN,
           GET_CONTENTS,
           GET_VERSIONS,
+          GET_INLINE_BLOCK,
+          DRAIN_INLINE_BLOCKS,
           GET_USAGE,
           GET_LOCKS,
           GET_QUOTAS,

@@ -1,0 +1,32 @@
+package io.curvefs.slice;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.InlineBlock;
+import java.util.zip.CRC32C;
+
+/** The limits and the checksum of blocks that are sent in their commit. */
+public final class InlineBlocks {
+  /** Maximum total size of the inline blocks of one commit. */
+  public static final int COMMIT_BYTES_MAX = 64 << 10;
+
+  /** Maximum number of inline blocks in one commit. */
+  public static final int COMMIT_BLOCKS_MAX = 64;
+
+  private InlineBlocks() {}
+
+  /** Returns the inline block with all the data of a slice. */
+  public static InlineBlock of(long slice, ByteString data) {
+    return InlineBlock.newBuilder().setSlice(slice).setData(data).setCrc32C(checksum(data)).build();
+  }
+
+  /** Returns whether the block's data matches its checksum. */
+  public static boolean isIntact(InlineBlock block) {
+    return checksum(block.getData()) == block.getCrc32C();
+  }
+
+  private static int checksum(ByteString data) {
+    CRC32C crc = new CRC32C();
+    crc.update(data.asReadOnlyByteBuffer());
+    return (int) crc.getValue();
+  }
+}
