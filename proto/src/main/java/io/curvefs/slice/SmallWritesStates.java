@@ -16,4 +16,13 @@ public final class SmallWritesStates {
   public static boolean isDrained(FileSystem fileSystem) {
     return fileSystem.getSmallWrites().getState() == SmallWrites.State.DRAINED;
   }
+
+  /**
+   * Whether the storage permits small writes. Inline blocks are stored on the metaservers' disks,
+   * which server-side encryption does not cover.
+   */
+  public static boolean isEligible(FileSystem fileSystem) {
+    return !fileSystem.hasVolumeStorage()
+        && fileSystem.getObjectStore().getOptions().getSse().isEmpty();
+  }
 }

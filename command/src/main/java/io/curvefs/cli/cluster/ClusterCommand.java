@@ -15,7 +15,8 @@ import picocli.CommandLine.Option;
           + " shows each metaserver's state, leader count, replication lag and free disk"
           + " space, then 'healthy' or each problem with its fix.",
       "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
-          + " a Raft group has no leader, or fewer replicas than the servers allow; or if a"
+          + " a Raft group has no leader, or fewer replicas than the servers allow; if"
+          + " small writes have waited a minute for their upload; or if a"
           + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
           + " full (below 2 GiB)."
     },

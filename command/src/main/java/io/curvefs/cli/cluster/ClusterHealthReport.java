@@ -1,9 +1,12 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.cli.cluster.ReportedClusterStatus.InlineBacklog;
 import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
 import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaMove;
@@ -27,6 +30,9 @@ import java.util.stream.Collectors;
 final class ClusterHealthReport {
   /** A server whose last heartbeat is this recent may still be running. */
   private static final Duration RECENT_HEARTBEAT_AGE = Duration.ofSeconds(2);
+
+  /** Small writes are normally uploaded within seconds. */
+  private static final Duration BACKLOG_AGE_MAX = Duration.ofMinutes(1);
 
   /**
    * Advice for servers that are down. In the singular form, "ID" is replaced by the server's id.
@@ -92,6 +98,9 @@ final class ClusterHealthReport {
     noteCopies();
     noteLeaving();
     notePause(now);
+    checkBacklog();
+    view.fileSystems()
+        .forEach(status -> SmallWritesReport.suspension(status).ifPresent(notes::add));
   }
 
   boolean isHealthy() {
@@ -121,6 +130,28 @@ final class ClusterHealthReport {
       notes.add(problem);
     } else {
       problems.add("no quorum, so nothing can be read or written: start " + names(down, "and"));
+    }
+  }
+
+  private void checkBacklog() {
+    InlineBacklog total =
+        view.servers().stream()
+            .map(MetaserverStatus::backlog)
+            .reduce(InlineBacklog.NONE, InlineBacklog::plus);
+    if (total.bytes() == 0) {
+      return;
+    }
+    String summary =
+        "%s of small writes are waiting for their upload, the oldest for %s"
+            .formatted(ByteSize.text(total.bytes()), DurationFormat.approximate(total.age()));
+    List<MetaserverStatus> stuck =
+        view.servers().stream()
+            .filter(server -> server.backlog().age().compareTo(BACKLOG_AGE_MAX) >= 0)
+            .toList();
+    if (stuck.isEmpty()) {
+      notes.add(summary);
+    } else {
+      problems.add(summary + ": look for object store errors in the log of " + names(stuck, "and"));
     }
   }
 

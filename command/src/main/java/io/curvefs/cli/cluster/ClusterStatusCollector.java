@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.cli.cluster.ReportedClusterStatus.InlineBacklog;
 import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.cli.cluster.ReportedClusterStatus.PeerConnectivity;
 import io.curvefs.cli.support.AdminClient;
@@ -7,6 +8,7 @@ import io.curvefs.cli.support.RaftStatsClient;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.Routing;
@@ -46,6 +48,8 @@ final class ClusterStatusCollector {
   private static final String LEADER = "curvefs.raft.leader";
   private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
   private static final String APPLIED = "curvefs.raft.applied.index";
+  private static final String BACKLOG_BYTES = "curvefs.inline.backlog.bytes";
+  private static final String BACKLOG_AGE = "curvefs.inline.backlog.age.seconds";
 
   private ClusterStatusCollector() {}
 
@@ -77,6 +81,7 @@ final class ClusterStatusCollector {
           servers,
           Routing.getDefaultInstance(),
           BalanceReply.getDefaultInstance(),
+          List.of(),
           String.valueOf(e.getMessage()));
     }
     BalanceReply balance = balance(client);
@@ -92,6 +97,7 @@ final class ClusterStatusCollector {
             reportedByCoordinator),
         routing,
         balance,
+        fileSystems(client),
         isNew ? "the cluster is still starting up: try again in a few seconds" : null);
   }
 
@@ -124,6 +130,26 @@ final class ClusterStatusCollector {
     } catch (IOException e) {
       return BalanceReply.getDefaultInstance(); // the coordinator runs an older version
     }
+  }
+
+  private static List<FileSystemStatus> fileSystems(AdminClient client) {
+    try {
+      return client.fileSystems("", RPC_TIMEOUT);
+    } catch (IOException e) {
+      return List.of(); // the status of the servers is still useful
+    }
+  }
+
+  private static InlineBacklog backlog(Map<String, Double> metrics, Set<Integer> groups) {
+    Map<Integer, Double> bytes = metricByGroup(metrics, BACKLOG_BYTES);
+    Map<Integer, Double> seconds = metricByGroup(metrics, BACKLOG_AGE);
+    return groups.stream()
+        .map(
+            group ->
+                new InlineBacklog(
+                    bytes.getOrDefault(group, 0.0).longValue(),
+                    Duration.ofSeconds(seconds.getOrDefault(group, 0.0).longValue())))
+        .reduce(InlineBacklog.NONE, InlineBacklog::plus);
   }
 
   private static Duration statsTimeout(@Nullable ServerBalance reported) {
@@ -201,7 +227,8 @@ final class ClusterStatusCollector {
               new PeerConnectivity(
                   leaderless,
                   unreachable.getOrDefault(address, Set.of()),
-                  isIsolated(address, id, unreachable))));
+                  isIsolated(address, id, unreachable)),
+              backlog(answer, leads.keySet())));
     }
     return all;
   }

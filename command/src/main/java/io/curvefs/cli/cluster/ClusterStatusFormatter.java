@@ -79,6 +79,8 @@ final class ClusterStatusFormatter {
         described.put("operations_per_second", coordinatorInfo.getOperations());
       }
       described.put("entries_behind", server.behind());
+      described.put("backlog_bytes", server.backlog().bytes());
+      described.put("backlog_age_seconds", server.backlog().age().toSeconds());
       if (server.free() != null) {
         described.put("disk_free_bytes", server.free());
       }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.proto.BalanceReply;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.runtime.rpc.HostPort;
@@ -21,6 +22,7 @@ record ReportedClusterStatus(
     List<MetaserverStatus> servers,
     Routing routing,
     BalanceReply balance,
+    List<FileSystemStatus> fileSystems,
     @Nullable String problem) {
   /** Replication lag, in log entries, that counts as normal: a few seconds of work. */
   private static final double BEHIND_MAX = 10_000;
@@ -37,6 +39,7 @@ record ReportedClusterStatus(
 
   ReportedClusterStatus {
     servers = List.copyOf(servers);
+    fileSystems = List.copyOf(fileSystems);
   }
 
   /** A server's state; the first that applies is reported. */
@@ -70,6 +73,19 @@ record ReportedClusterStatus(
   }
 
   /**
+   * The small writes that are not uploaded yet, in the groups that a metaserver leads.
+   *
+   * @param age that of the oldest one
+   */
+  record InlineBacklog(long bytes, Duration age) {
+    static final InlineBacklog NONE = new InlineBacklog(0, Duration.ZERO);
+
+    InlineBacklog plus(InlineBacklog other) {
+      return new InlineBacklog(bytes + other.bytes, age.compareTo(other.age) < 0 ? other.age : age);
+    }
+  }
+
+  /**
    * The status of one metaserver.
    *
    * @param id 0 if unknown because no leader reported it
@@ -91,7 +107,8 @@ record ReportedClusterStatus(
       double behind,
       @Nullable Double free,
       @Nullable ServerBalance coordinatorInfo,
-      PeerConnectivity links) {
+      PeerConnectivity links,
+      InlineBacklog backlog) {
     MetaserverStatus {
       leads = Set.copyOf(leads);
     }

@@ -68,6 +68,7 @@ final class SliceIdReuseGuard {
             .setFileSystem(fileSystem.getName())
             .setUuid(fileSystem.getUuid())
             .setIdMin(idMin)
+            .setInlineBlocks(true)
             .setSession(
                 Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION).setBucketOptions(true));
     int id =

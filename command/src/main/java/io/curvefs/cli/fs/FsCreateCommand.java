@@ -73,6 +73,14 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
               + " trash'. Default: off")
   private String trash;
 
+  @Option(
+      names = "--small-writes",
+      paramLabel = "on|off",
+      description =
+          "Commit writes of up to 64 KiB to the metaservers, which upload them in the"
+              + " background. Default: on with --bucket, unless --sse is set")
+  private @Nullable OnOff smallWrites;
+
   @ArgGroup(exclusive = false)
   private @Nullable ReadOnlyKeyOptions readOnlyKeys;
 
@@ -89,9 +97,17 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       throw new IllegalArgumentException(
           "--sse, --storage-class and --requester-pays apply to --bucket, not to --volume");
     }
+    boolean eligible =
+        onVolumes == null
+            && headers.appliedTo(BucketOptions.getDefaultInstance()).getSse().isEmpty();
+    if (smallWrites == OnOff.ON && !eligible) {
+      throw new IllegalArgumentException(
+          "--small-writes on cannot be combined with --volume or --sse");
+    }
     CreateFsRequest.Builder request =
         CreateFsRequest.newBuilder()
             .setName(name)
+            .setSmallWrites(eligible && smallWrites != OnOff.OFF)
             .setCacheCluster(cacheCluster)
             .setTrashSeconds(DurationFormat.secondsOrOff("--trash", trash));
     if (readOnlyKeys != null) {
@@ -138,5 +154,13 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     client.callCoordinator(
         CoordinateRequest.newBuilder().setCreateFs(request), CommandTimeouts.LONG);
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
+    if (request.getSmallWrites()
+        && !client.route(name, CommandTimeouts.LONG).getFileSystem().hasSmallWrites()) {
+      System.err.println(
+          "curvefs: small writes are off, because a metaserver is older or has not started yet:"
+              + " once all run this version, run 'curvefs fs set "
+              + name
+              + " --small-writes on'");
+    }
   }
 }

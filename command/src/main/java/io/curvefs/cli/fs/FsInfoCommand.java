@@ -6,6 +6,7 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
@@ -51,6 +52,7 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
           session.getPid(),
           session.getReadOnly() ? ", read-only" : "");
     }
+    SmallWritesReport.suspension(status).ifPresent(System.out::println);
     return 0;
   }
 

@@ -5,13 +5,17 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
+import io.curvefs.proto.SetSmallWritesRequest;
 import io.curvefs.proto.SetTrashRequest;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
@@ -35,6 +39,14 @@ final class FsSetCommand extends FileSystemArgumentCommand {
               + " files already in the trash; 'off' empties it immediately."
         })
     private @Nullable String trash;
+
+    @Option(
+        names = "--small-writes",
+        paramLabel = "on|off",
+        description =
+            "Commit writes of up to 64 KiB to the metaservers, which upload them in the"
+                + " background; 'off' waits until all are in the bucket.")
+    private @Nullable OnOff smallWrites;
 
     @Option(
         names = "--quarantine",
@@ -73,6 +85,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     if (setting.trash != null) {
       setTrash(setting.trash);
     }
+    if (setting.smallWrites != null) {
+      setSmallWrites(setting.smallWrites == OnOff.ON);
+    }
     if (setting.quarantineSeconds != null) {
       setQuarantine(setting.quarantineSeconds);
     }
@@ -83,9 +98,11 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     SetBucketRequest.Builder request = update.request();
     BucketRequestOptions headers = update.headers();
     try (AdminClient client = connect()) {
+      boolean hadSmallWrites = false;
       if (headers != null) {
-        ObjectStoreConfig now =
-            client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem().getObjectStore();
+        FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+        hadSmallWrites = fileSystem.getSmallWrites().getEnabled();
+        ObjectStoreConfig now = fileSystem.getObjectStore();
         request.setOptions(headers.appliedTo(now.getOptions()));
         BucketRequestOptions.requireSupport(client, request.getOptions());
         if (!update.changesLocation()) {
@@ -101,6 +118,10 @@ final class FsSetCommand extends FileSystemArgumentCommand {
                 + name
                 + "' has new bucket options; mounts use them within seconds, and existing objects"
                 + " are unchanged");
+        if (hadSmallWrites && !request.getOptions().getSse().isEmpty()) {
+          System.out.println(
+              "small writes are now off, because the metaservers do not encrypt them");
+        }
         if (!update.changesLocation()) {
           return;
         }
@@ -144,6 +165,23 @@ final class FsSetCommand extends FileSystemArgumentCommand {
             : "read-only tokens no longer receive the write keys of '"
                 + name
                 + "'; replace the write keys if such a token has already been used");
+  }
+
+  private void setSmallWrites(boolean enabled) throws IOException {
+    SetSmallWritesRequest.Builder request =
+        SetSmallWritesRequest.newBuilder().setFileSystem(name).setEnabled(enabled);
+    try (AdminClient client = connect()) {
+      client.callCoordinatorIfSupported(
+          CoordinateRequest.newBuilder().setSetSmallWrites(request), "upgrade all of them first");
+      FileSystemStatus status = client.fileSystems(name, CommandTimeouts.SHORT_TIMEOUT).get(0);
+      String result =
+          enabled
+              ? "on; mounts use them within seconds"
+              : "off, and none is waiting for its upload";
+      System.out.println(
+          SmallWritesReport.suspension(status)
+              .orElse("small writes of '" + name + "' are " + result));
+    }
   }
 
   private void setQuarantine(int seconds) throws IOException {

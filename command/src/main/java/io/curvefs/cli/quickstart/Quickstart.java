@@ -179,6 +179,7 @@ public final class Quickstart {
         CreateFsRequest.newBuilder()
             .setName(QuickstartSettings.FILE_SYSTEM)
             .setUuid(UUID.randomUUID().toString())
+            .setSmallWrites(true)
             .setObjectStore(store);
     callCoordinator(settings, CoordinateRequest.newBuilder().setCreateFs(create));
     System.out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);

@@ -64,6 +64,7 @@ public final class FileSystemStatusReport {
       described.put(
           "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
       described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
+      SmallWritesReport.addTo(described, status);
     }
     return described
         .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())

@@ -2,6 +2,7 @@ package io.curvefs.cli.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.cli.cluster.ReportedClusterStatus.InlineBacklog;
 import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.cli.cluster.ReportedClusterStatus.PeerConnectivity;
 import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
@@ -13,6 +14,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.HostPort;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,7 +50,8 @@ class ClusterHealthReportTest {
         behind,
         free,
         null,
-        CONNECTED);
+        CONNECTED,
+        InlineBacklog.NONE);
   }
 
   private void up(int id, Integer... leads) {
@@ -63,7 +66,8 @@ class ClusterHealthReportTest {
             0,
             70 * GIB,
             ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build(),
-            CONNECTED));
+            CONNECTED,
+            InlineBacklog.NONE));
   }
 
   private void down(int id, int groups, ServerBalance.Builder told) {
@@ -78,7 +82,8 @@ class ClusterHealthReportTest {
             0,
             null,
             told.setServer(id).build(),
-            CONNECTED));
+            CONNECTED,
+            InlineBacklog.NONE));
   }
 
   private static ServerBalance.Builder silent(long millis) {
@@ -92,7 +97,8 @@ class ClusterHealthReportTest {
   private List<String> lines(@Nullable String problem) {
     ClusterHealthReport verdict =
         new ClusterHealthReport(
-            new ReportedClusterStatus(servers, routing.build(), balance.build(), problem),
+            new ReportedClusterStatus(
+                servers, routing.build(), balance.build(), List.of(), problem),
             Instant.ofEpochSecond(10_000));
     assertThat(verdict.isHealthy()).isEqualTo(verdict.lines().get(0).startsWith("healthy"));
     return verdict.lines();
@@ -112,7 +118,8 @@ class ClusterHealthReportTest {
             0,
             70 * GIB,
             silent(silentMillis).build(),
-            links));
+            links,
+            InlineBacklog.NONE));
   }
 
   @Test
@@ -296,5 +303,35 @@ class ClusterHealthReportTest {
             "group 1 has 2 of 3 replicas: run 'curvefs balance resume' so that the cluster adds the missing ones");
     balance.clearPaused().setReplicas(0);
     assertThat(lines()).as("an older cluster, which cannot").containsExactly("healthy");
+  }
+
+  @Test
+  void a_backlog_of_small_writes_is_a_problem_once_it_is_a_minute_old() {
+    up(1, 0, 1);
+    up(2);
+    servers.add(leaderWithBacklog(Duration.ofSeconds(59)));
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith("healthy; 4")
+        .contains("small writes");
+
+    servers.set(2, leaderWithBacklog(Duration.ofSeconds(60)));
+    assertThat(lines()).singleElement().asString().startsWith("4").contains("object store errors");
+  }
+
+  private static MetaserverStatus leaderWithBacklog(Duration age) {
+    return new MetaserverStatus(
+        3,
+        new HostPort("host3", 6700),
+        true,
+        Set.of(2),
+        3,
+        true,
+        0,
+        null,
+        null,
+        CONNECTED,
+        new InlineBacklog(4096, age));
   }
 }

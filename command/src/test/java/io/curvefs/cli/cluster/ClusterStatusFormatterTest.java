@@ -22,7 +22,8 @@ class ClusterStatusFormatterTest {
         7,
         answers ? 3.0 * (1L << 30) : null,
         told,
-        new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false));
+        new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false),
+        ReportedClusterStatus.InlineBacklog.NONE);
   }
 
   private static ServerBalance.Builder told() {
@@ -59,7 +60,15 @@ class ClusterStatusFormatterTest {
   void scripts_find_the_keys_that_they_know_whatever_the_coordinator_tells() {
     assertThat(ClusterStatusFormatter.toJson(List.of(server(true, null))).get(0))
         .containsOnlyKeys(
-            "id", "address", "state", "leads", "groups", "entries_behind", "disk_free_bytes")
+            "id",
+            "address",
+            "state",
+            "leads",
+            "groups",
+            "entries_behind",
+            "disk_free_bytes",
+            "backlog_bytes",
+            "backlog_age_seconds")
         .containsEntry("state", "up")
         .containsEntry("leads", 2);
     assertThat(

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.backup;
 
-import io.curvefs.metaserver.coordinator.FormatVersionGate;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.runtime.io.Checksums;
 import java.nio.ByteBuffer;
@@ -20,7 +19,10 @@ final class BackupFormat {
   static final int VERSION_IMPORTS = 2;
 
   /** The same layout, for a cluster with format version 6. */
-  static final int VERSION_MAX = 3;
+  static final int VERSION_FORMAT_6 = 3;
+
+  /** The same layout, for a cluster with format version 7. */
+  static final int VERSION_MAX = 4;
 
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
@@ -35,8 +37,8 @@ final class BackupFormat {
 
   /** Returns the lowest version that keeps builds from restoring rows that they would misuse. */
   static int versionFor(BackupHeader header) {
-    if (header.getFormatVersion() >= FormatVersionGate.VERSION_6) {
-      return VERSION_MAX;
+    if (header.getFormatVersion() >= 6) {
+      return header.getFormatVersion() == 6 ? VERSION_FORMAT_6 : VERSION_MAX;
     }
     return header.getImports() ? VERSION_IMPORTS : VERSION;
   }

@@ -37,7 +37,7 @@ final class BucketOptionsGate {
                 .formatted(session.getHost(), session.getMountPoint()));
       }
     }
-    return FormatVersionGate.raising(change, tables, "bucket options can be set");
+    return FormatVersionGate.VERSION_6.raising(change, tables, "bucket options can be set");
   }
 
   /** Rejects a new session that is too old for the file system's options. */

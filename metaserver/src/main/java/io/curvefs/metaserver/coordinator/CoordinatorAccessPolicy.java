@@ -60,6 +60,7 @@ final class CoordinatorAccessPolicy {
           RELEASE_BLOCK_GROUPS,
           PUT_VOLUMES,
           SET_TRASH,
+          SET_SMALL_WRITES,
           SET_BUCKET_KEYS,
           SET_READ_ONLY_KEYS,
           SET_BUCKET,

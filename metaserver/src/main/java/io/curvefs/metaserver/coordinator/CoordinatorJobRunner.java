@@ -26,6 +26,7 @@ import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.SmallWritesStates;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
@@ -254,12 +255,20 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
       wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
       ReadOnlyKeyChanges.verify(buckets::verifyReadable, wanted, wanted.getReadOnlyKeys());
     }
+    if (request.getSmallWrites()
+        && SmallWritesStates.isEligible(wanted)
+        && FormatVersionGate.VERSION_7.isSupported(coordinator.tables())) {
+      wanted = SmallWritesChanges.enabledFromStart(wanted);
+    }
     CoordinatorChange.Builder change =
         BucketOptionsGate.checked(
             IdFloors.create(wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()),
             wanted.getObjectStore(),
             List.of(),
             coordinator.tables());
+    if (wanted.hasSmallWrites()) {
+      change = SmallWritesRequestHandler.raising(change, coordinator.tables());
+    }
     if (wanted.hasReadOnlyKeys()) {
       change = ReadOnlyKeyChanges.raising(change, coordinator.tables());
     }

@@ -52,6 +52,7 @@ public final class CoordinatorService {
   private final BalanceLimitsHandler limits;
   private final TokenService tokens;
   private final KeyRotationHandler rotation;
+  private final SmallWritesRequestHandler smallWrites;
 
   /**
    * Creates the service.
@@ -62,6 +63,7 @@ public final class CoordinatorService {
       Coordinator coordinator,
       CoordinatorJobRunner jobs,
       SessionExpiryJob sessions,
+      SmallWritesJob smallWrites,
       BalanceStepExecutor balance,
       ReplicaMover moves,
       ServerDrainer leaving,
@@ -71,6 +73,7 @@ public final class CoordinatorService {
     this.coordinator = coordinator;
     this.jobs = jobs;
     this.sessions = sessions;
+    this.smallWrites = new SmallWritesRequestHandler(coordinator, smallWrites);
     this.balance = balance;
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
@@ -120,8 +123,13 @@ public final class CoordinatorService {
         if (session > 0) {
           leaderTerm.leases().renew(new SessionId(session));
         }
-        yield coordinator.query(
-            tables -> renew(leaderTerm, tables, request.getHeartbeat(), caller));
+        yield coordinator.read(
+            tables -> {
+              CoordinateReply reply = renew(leaderTerm, tables, request.getHeartbeat(), caller);
+              return smallWrites
+                  .recordWorker(leaderTerm, tables, request.getHeartbeat())
+                  .thenApply(recorded -> reply);
+            });
       }
       case CLOSE_SESSION -> close(leaderTerm, request.getCloseSession().getSession());
       case SERVER_BEAT ->
@@ -139,7 +147,15 @@ public final class CoordinatorService {
       case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
-      case SET_BUCKET -> jobs.setBucket(leaderTerm, request.getSetBucket());
+      case SET_BUCKET ->
+          coordinator.read(
+              tables -> {
+                smallWrites.requireDrainedForRelease(tables, request.getSetBucket());
+                return jobs.setBucket(leaderTerm, request.getSetBucket());
+              });
+      case SET_SMALL_WRITES ->
+          coordinator.read(
+              tables -> smallWrites.set(leaderTerm, tables, request.getSetSmallWrites()));
       case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
@@ -256,12 +272,16 @@ public final class CoordinatorService {
       throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(name));
     }
     BucketOptionsGate.requireSupportedBy(request.getSession(), fileSystem);
+    // Without the setting, a downgrade of the worker is not logged, so support is not stored.
+    boolean inlineBlocks = request.getInlineBlocks() && fileSystem.hasSmallWrites();
+    smallWrites.requireAdmissible(fileSystem, inlineBlocks);
     OpenSession.Builder open =
         OpenSession.newBuilder()
             .setSession(
                 request.getSession().toBuilder()
                     .setFileSystem(fileSystem.getId())
                     .setToken(caller.getGrant().getId())
+                    .setInlineBlocks(inlineBlocks)
                     .setSince(coordinator.now()))
             .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
     return coordinator.propose(
@@ -274,6 +294,7 @@ public final class CoordinatorService {
               leaderTerm.leases().begin(id);
               leaderTerm.leases().recordStatus(id, Client.newBuilder().setAsker(caller).build());
             }
+            case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
             default ->
                 throw new ErrorCodeException(

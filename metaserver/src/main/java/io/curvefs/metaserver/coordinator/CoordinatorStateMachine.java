@@ -78,6 +78,11 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case RELEASE_BLOCK_GROUPS -> VolumeEntryApplier.release(change.getReleaseBlockGroups(), rows);
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
+      case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
+      case ADVANCE_SMALL_WRITES ->
+          SmallWritesChanges.advance(change.getAdvanceSmallWrites(), tables, rows);
+      case SET_SESSION_SUPPORT ->
+          SmallWritesChanges.setSupport(change.getSetSessionSupport(), tables, rows);
       case SET_OBJECT_STORE -> setObjectStore(change.getSetObjectStore(), tables, rows);
       case SET_READ_ONLY_KEYS -> ReadOnlyKeyChanges.set(change.getSetReadOnlyKeys(), tables, rows);
       case JOIN_SERVER -> ServerTableApplier.join(change.getJoinServer(), tables, rows);
@@ -211,7 +216,8 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     put(
         rows,
         ImportSourceChanges.withInheritedKeys(
-            fileSystem.toBuilder().setObjectStore(set.getObjectStore())));
+            SmallWritesChanges.disabledIfIneligible(
+                fileSystem.toBuilder().setObjectStore(set.getObjectStore()))));
     nextEpoch(tables, rows); // mounts need the new configuration
     return done(fileSystem.getId());
   }
@@ -244,6 +250,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     if (fileSystem.getState() != State.ACTIVE) {
       return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
+    if (!SmallWritesChanges.admits(fileSystem, session.getInlineBlocks())) {
+      return outcome(CoordinatorOutcome.Kind.NOT_DRAINED);
     }
     Cluster cluster = tables.cluster();
     int id = Math.max(cluster.getNextSession(), open.getIdMin());

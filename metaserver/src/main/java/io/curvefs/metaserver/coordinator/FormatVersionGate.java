@@ -5,35 +5,51 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ServerInfo;
 
-/** Keeps the features of format version 6 and metaservers without them out of the same cluster. */
-public final class FormatVersionGate {
-  public static final int VERSION_6 = 6;
+/** Keeps the features of a format version and metaservers without them out of the same cluster. */
+enum FormatVersionGate {
+  VERSION_6(6, ServerFeatures.FORMAT_6),
+  VERSION_7(7, ServerFeatures.FORMAT_7);
 
-  private FormatVersionGate() {}
+  private final int version;
+  private final int feature;
+
+  FormatVersionGate(int version, int feature) {
+    this.version = version;
+    this.feature = feature;
+  }
+
+  /** Whether all metaservers are known to support this version. */
+  boolean isSupported(CoordinatorTables tables) {
+    return tables.serversWithout(feature).isEmpty();
+  }
 
   /**
-   * Returns the change, marked so that it raises the cluster to version 6 if it succeeds.
+   * Returns the change, marked so that it raises the cluster to this version if it succeeds.
    *
    * @param what the start of the error message, such as "read-only keys can be set"
-   * @throws ErrorCodeException if a metaserver may not support version 6
+   * @throws ErrorCodeException if a metaserver may not support this version
    */
-  static CoordinatorChange.Builder raising(
+  CoordinatorChange.Builder raising(
       CoordinatorChange.Builder change, CoordinatorTables tables, String what)
       throws ErrorCodeException {
-    ServerJoinLeaveHandler.requireAllReported(tables, ServerFeatures.FORMAT_6, what);
-    return change.setFormatVersion(VERSION_6);
+    ServerJoinLeaveHandler.requireAllReported(tables, feature, what);
+    return change.setFormatVersion(Math.max(version, change.getFormatVersion()));
   }
 
   /** Rejects a metaserver that is too old for the cluster's data. */
   static void requireSupportedBy(ServerInfo server, CoordinatorTables tables)
       throws ErrorCodeException {
-    if (server.getFeatures() < ServerFeatures.FORMAT_6
-        && tables.cluster().getFormatVersion() >= VERSION_6) {
-      throw new ErrorCodeException(
-          ErrorCode.NO_MEMBER,
-          "the cluster has format version 6, which the version of metaserver "
-              + server.getId()
-              + " does not support: upgrade it");
+    int current = tables.cluster().getFormatVersion();
+    for (FormatVersionGate gate : values()) {
+      if (server.getFeatures() < gate.feature && current >= gate.version) {
+        throw new ErrorCodeException(
+            ErrorCode.NO_MEMBER,
+            "the cluster has format version "
+                + current
+                + ", which the version of metaserver "
+                + server.getId()
+                + " does not support: upgrade it");
+      }
     }
   }
 }

@@ -52,7 +52,7 @@ final class IdFloors {
       return change;
     }
     change.getCreateFileSystemBuilder().getFileSystemBuilder().setSliceSecondsMin(sliceSecondsMin);
-    return FormatVersionGate.raising(
+    return FormatVersionGate.VERSION_6.raising(
         change, tables, "a dump with object names from the future can be loaded");
   }
 }

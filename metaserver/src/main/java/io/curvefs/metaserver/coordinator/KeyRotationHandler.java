@@ -44,7 +44,7 @@ record KeyRotationHandler(Coordinator coordinator, TokenService tokens) {
     return coordinator.read(
         tables -> {
           CoordinatorChange.Builder put =
-              FormatVersionGate.raising(
+              FormatVersionGate.VERSION_6.raising(
                   CoordinatorChange.newBuilder().setPutKey(key.material()),
                   tables,
                   "the cluster key can be rotated");

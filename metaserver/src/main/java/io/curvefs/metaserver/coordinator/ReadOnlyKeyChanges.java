@@ -31,7 +31,7 @@ final class ReadOnlyKeyChanges {
   /** See {@link FormatVersionGate#raising}. */
   static CoordinatorChange.Builder raising(
       CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
-    return FormatVersionGate.raising(change, tables, "read-only keys can be set");
+    return FormatVersionGate.VERSION_6.raising(change, tables, "read-only keys can be set");
   }
 
   /** Validates keys for a file system, without contacting the bucket. */

@@ -3,7 +3,6 @@ package io.curvefs.metaserver.membership;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.coordinator.FormatVersionGate;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
@@ -201,8 +200,8 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) {
         raft.recordImports();
       }
-      if (reply.getRouting().getFormatVersion() >= FormatVersionGate.VERSION_6) {
-        raft.recordFormat6();
+      if (reply.getRouting().getFormatVersion() != 0) {
+        raft.recordFormat(reply.getRouting().getFormatVersion());
       }
       servers.update(reply.getRouting());
     } catch (IOException e) {

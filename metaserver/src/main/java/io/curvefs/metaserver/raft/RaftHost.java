@@ -185,9 +185,9 @@ public final class RaftHost implements AutoCloseable {
     logStore.recordImports();
   }
 
-  /** See {@link SharedRaftLogStore#recordFormat6}. */
-  public void recordFormat6() throws IOException {
-    logStore.recordFormat6();
+  /** See {@link SharedRaftLogStore#recordFormat}. */
+  public void recordFormat(int version) throws IOException {
+    logStore.recordFormat(version);
   }
 
   /** See {@link SharedRaftLogStore#preventDowngrade}. */

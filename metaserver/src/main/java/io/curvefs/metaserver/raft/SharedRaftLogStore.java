@@ -18,7 +18,6 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.CompressionType;
 import org.rocksdb.Options;
@@ -61,8 +60,8 @@ final class SharedRaftLogStore implements AutoCloseable {
    */
   private static final byte[] FORMAT_IMPORTS = {5};
 
-  /** The same layout, marking a metaserver of a cluster that has used a feature of version 6. */
-  private static final byte[] FORMAT_6 = {6};
+  /** The same layout, up to this version. From 6 on, it is {@code Cluster.format_version}. */
+  private static final int FORMAT_MAX = 7;
 
   private static final byte[] NOTHING = {};
 
@@ -172,8 +171,7 @@ final class SharedRaftLogStore implements AutoCloseable {
     byte[] format = db.get(RaftLogKeys.format());
     if (format == null) {
       db.put(synced, RaftLogKeys.format(), FORMAT);
-    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH, FORMAT_IMPORTS, FORMAT_6)
-        .noneMatch(known -> Arrays.equals(format, known))) {
+    } else if (format.length != 1 || format[0] < FORMAT[0] || format[0] > FORMAT_MAX) {
       throw new IOException(
           "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
     }
@@ -205,9 +203,9 @@ final class SharedRaftLogStore implements AutoCloseable {
     raiseFormat(FORMAT_IMPORTS);
   }
 
-  /** Raises the format version to 6, so that versions without its features no longer start here. */
-  void recordFormat6() throws IOException {
-    raiseFormat(FORMAT_6);
+  /** Raises the format version, so that versions without its features no longer start here. */
+  void recordFormat(int version) throws IOException {
+    raiseFormat(new byte[] {(byte) version});
   }
 
   private void raiseFormat(byte[] format) throws IOException {

@@ -6,8 +6,12 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.HostedGroups;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
+import io.curvefs.proto.DrainInlineBlocks;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.NotLeaderException;
@@ -24,6 +28,9 @@ import java.util.concurrent.Executor;
  */
 record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor readers)
     implements GroupLeaderClient {
+  /** Below the timeout of one attempt. */
+  private static final int DRAIN_WAIT_MILLIS = 2000;
+
   @Override
   public CompletableFuture<ParticipateReply> send(
       RaftGroupId group, ParticipateRequest request, Deadline deadline) {
@@ -38,6 +45,27 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
                 shouldRetryOnLeader(request, RpcErrors.unwrap(failure))
                     ? callRemoteLeader(group, addressed, deadline)
                     : CompletableFuture.failedFuture(failure));
+  }
+
+  /** Has a group upload a file system's inline blocks. Fails with BUSY if some remain. */
+  CompletableFuture<?> uploadBacklog(RaftGroupId group, int fileSystem, Deadline deadline) {
+    ReadRequest request =
+        ReadRequest.newBuilder()
+            .setTarget(Target.newBuilder().setGroup(group.value()).setFileSystem(fileSystem))
+            .setDrainInlineBlocks(DrainInlineBlocks.newBuilder().setWaitMillis(DRAIN_WAIT_MILLIS))
+            .build();
+    return leaders
+        .call(group, RpcMethod.READ, request, ReadReply.class, deadline)
+        .thenApply(ReadReply::getInlineBacklog)
+        .thenCompose(
+            left ->
+                left.getBlocks() == 0
+                    ? CompletableFuture.completedFuture(left)
+                    : RpcErrors.failedWith(
+                        ErrorCode.BUSY,
+                        left.getProblem().isEmpty()
+                            ? left.getBlocks() + " blocks remain in group " + group
+                            : left.getProblem()));
   }
 
   /**

@@ -17,6 +17,7 @@ import io.curvefs.metaserver.coordinator.ServerDrainer;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.SessionExpiryJob;
+import io.curvefs.metaserver.coordinator.SmallWritesJob;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
@@ -269,6 +270,15 @@ public final class MetaServer implements AutoCloseable {
         closeOnShutdown(
             new SessionExpiryJob(
                 coordinator, groupPort, WallClock.SYSTEM, scheduler("sessions", 1)));
+    SmallWritesJob smallWrites =
+        closeOnShutdown(
+            new SmallWritesJob(
+                coordinator,
+                groupPort,
+                groupPort::uploadBacklog,
+                WallClock.SYSTEM,
+                System::nanoTime,
+                scheduler("small-writes", 1)));
     GroupAdminClient groupAdmin =
         (group, request, deadline) ->
             leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
@@ -291,7 +301,8 @@ public final class MetaServer implements AutoCloseable {
                 WallClock.SYSTEM,
                 scheduler("balance", 1)));
     CoordinatorService coordinatorService =
-        new CoordinatorService(coordinator, jobs, sessions, balance, moves, leaving, keys::key);
+        new CoordinatorService(
+            coordinator, jobs, sessions, smallWrites, balance, moves, leaving, keys::key);
     MaintenanceScheduler maintenance =
         closeOnShutdown(
             new MaintenanceScheduler(
@@ -375,6 +386,7 @@ public final class MetaServer implements AutoCloseable {
     listener.reportProgressTo(coordinator::recordProgress);
     jobs.start();
     sessions.start();
+    smallWrites.start();
     balance.start();
     moves.start();
     closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();

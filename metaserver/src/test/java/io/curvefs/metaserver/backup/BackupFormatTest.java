@@ -78,6 +78,12 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_seven_has_backups_of_version_four() {
+    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(7).build()))
+        .isEqualTo(4);
+  }
+
+  @Test
   void what_was_written_is_read() throws IOException {
     assertThat(read(backup()))
         .containsExactly(
@@ -119,9 +125,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 4;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 5;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 4")
+        .hasMessageContaining("night.backup is a backup in format 5")
         .hasMessageContaining("newer one");
   }
 }

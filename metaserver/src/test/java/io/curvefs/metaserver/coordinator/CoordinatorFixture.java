@@ -36,6 +36,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
@@ -50,6 +51,8 @@ abstract class CoordinatorFixture {
   Coordinator coordinator;
   CoordinatorJobRunner fileSystems;
   private SessionExpiryJob sessions;
+  SmallWritesJob smallWrites;
+  final AtomicLong smallWritesNanos = new AtomicLong();
   private CoordinatorService service;
 
   /** Groups without a quorum. */
@@ -143,6 +146,10 @@ abstract class CoordinatorFixture {
     return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
   }
 
+  CompletableFuture<?> upload(RaftGroupId target, int fileSystem, Deadline deadline) {
+    return CompletableFuture.completedFuture(null);
+  }
+
   @BeforeEach
   void start() throws Exception {
     coordinator =
@@ -180,9 +187,17 @@ abstract class CoordinatorFixture {
             leaving,
             WallClock.SYSTEM,
             Executors.newSingleThreadScheduledExecutor());
+    smallWrites =
+        new SmallWritesJob(
+            coordinator,
+            this::ask,
+            this::upload,
+            WallClock.SYSTEM,
+            smallWritesNanos::get,
+            Executors.newSingleThreadScheduledExecutor());
     service =
         new CoordinatorService(
-            coordinator, fileSystems, sessions, balance, moves, leaving, () -> null);
+            coordinator, fileSystems, sessions, smallWrites, balance, moves, leaving, () -> null);
     fileSystems.start();
     sessions.start();
     until(() -> coordinator.leaderTerm() != null && coordinator.tables().isFormed());
@@ -192,6 +207,7 @@ abstract class CoordinatorFixture {
   void stop() {
     bucketsAnswer.countDown();
     sessions.close();
+    smallWrites.close();
     fileSystems.close();
     group.close();
   }

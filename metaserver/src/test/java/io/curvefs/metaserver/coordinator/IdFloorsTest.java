@@ -45,6 +45,6 @@ class IdFloorsTest extends CoordinatorFixture {
 
     create(CreateFsRequest.newBuilder().setName("b").setUuid("b").setSliceSecondsMin(nextMonth));
     assertThat(routing("b").getFileSystem().getSliceSecondsMin()).isEqualTo(nextMonth);
-    assertThat(routing("b").getFormatVersion()).isEqualTo(FormatVersionGate.VERSION_6);
+    assertThat(routing("b").getFormatVersion()).isEqualTo(6);
   }
 }

@@ -83,16 +83,17 @@ class RaftGroupLogStorageTest {
   }
 
   @Test
-  void version_six_is_never_lowered() throws Exception {
+  void the_format_version_is_never_lowered() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
-      store.recordFormat6();
+      store.recordFormat(7);
+      store.recordFormat(6);
       store.recordImports();
     }
     SharedRaftLogStore.open(directory).close();
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(RaftLogKeys.format())).containsExactly(6);
+      assertThat(db.get(RaftLogKeys.format())).containsExactly(7);
     }
   }
 
