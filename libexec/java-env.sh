@@ -171,15 +171,37 @@ choose_collector() {
 }
 collector=(-XX:+UseSerialGC)
 
-# choose_compiler CORES [FLAG] : for mounts. With few cores, C2 compiles only what compiler.json names, and is asked early,
-# because code that waits for it is slow. A compilation level set by the user takes precedence.
+# Whether the user has set the compilation level, which takes precedence over our compiler flags.
+user_selects_compiler() {
+  [[ ${CURVEFS_JAVA_FLAGS:-} =~ TieredStopAtLevel=|TieredCompilation|CompilationMode=|-Xint ]]
+}
+
+# The interpreter collects the profiles for C2, because C1 code that collects them runs at half the speed.
+interpreter_profiling=(-XX:+UnlockDiagnosticVMOptions -XX:Tier0ProfilingStartPercentage=5 -XX:Tier0InvokeNotifyFreqLog=5)
+
+# choose_compiler CORES [FLAG] : for mounts. With few cores, C2 compiles only what compiler.json names. The thresholds of
+# tier 4 are below those of tier 3, so a method is compiled once: by C2 or, if it is excluded, by C1 without profiling.
 # The JVM reports on standard output that it has read the file, unless FLAG redirects that.
 choose_compiler() {
+  ! user_selects_compiler || return 0
   (($1 < 8)) || return 0
-  shift
-  case ${CURVEFS_JAVA_FLAGS:-} in *TieredStopAtLevel=* | *TieredCompilation* | *CompilationMode=* | *-Xint*) return ;; esac
-  compiler=(-XX:+UnlockDiagnosticVMOptions -XX:CompilerDirectivesFile="$CURVEFS_HOME/libexec/compiler.json"
-    -XX:Tier4InvocationThreshold=400 -XX:Tier4MinInvocationThreshold=200 -XX:Tier4CompileThreshold=1000 "$@")
+  compiler=("${interpreter_profiling[@]}" -XX:CompilerDirectivesFile="$CURVEFS_HOME/libexec/compiler.json"
+    -XX:Tier3InvocationThreshold=400 -XX:Tier3MinInvocationThreshold=200 -XX:FreqInlineSize=50
+    -XX:Tier4InvocationThreshold=60 -XX:Tier4MinInvocationThreshold=30 -XX:Tier4CompileThreshold=1000 "${@:2}")
+}
+
+# choose_server_compiler CORES : for the metaserver and the embedded store. With no core to spare, C1 code only counts calls,
+# and C2 starts later. Only for Java 17: later versions inline by relative call counts, which such code does not update.
+choose_server_compiler() {
+  local java
+  ! user_selects_compiler || return 0
+  if (($1 <= 2)) && java=$(find_java) && [ "$(java_version "$java")" = 17 ]; then
+    compiler=("${interpreter_profiling[@]}" -XX:-C1Profile{Branches,Calls,VirtualCalls,InlinedCalls,Checkcasts}
+      -XX:Tier4InvocationThreshold=30000 -XX:Tier4MinInvocationThreshold=5000 -XX:Tier4CompileThreshold=100000
+      -XX:Tier4BackEdgeThreshold=250000)
+    # Only C2 uses the processor's AES instructions, so the ciphers do not wait.
+    compiler+=(-XX:CompileCommand=quiet '-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.*::*,0.03')
+  fi
 }
 compiler=()
 

@@ -110,6 +110,26 @@ class JavaFlagsTest {
   }
 
   @Test
+  void servers_on_two_cores_start_without_output_from_the_jvm() {
+    for (String server : List.of("metaserver", "s3")) {
+      Shell.Result help =
+          Shell.run("env", "CURVEFS_JAVA_FLAGS=" + cores(2), Checkout.CURVEFS, server, "--help");
+      assertThat(help.ok().err()).isEmpty();
+      assertThat(help.out()).startsWith("Usage:");
+    }
+  }
+
+  @Test
+  void only_small_hosts_profile_in_the_interpreter() {
+    String flag = "-XX:Tier0ProfilingStartPercentage=5";
+    assertThat(mount(2, "")).contains(flag);
+    assertThat(mount(8, "")).doesNotContain(flag);
+    assertThat(metaserver(2, "").contains(flag)).isEqualTo(Runtime.version().feature() == 17);
+    assertThat(metaserver(4, "")).doesNotContain(flag);
+    assertThat(metaserver(2, "-XX:TieredStopAtLevel=4")).doesNotContain(flag);
+  }
+
+  @Test
   void many_cores_get_g1_and_both_compilers() {
     assertThat(mount(128, "")).contains(G1).doesNotContain(RULES, SERIAL, "-Xmn80m");
     assertThat(metaserver(128, "")).contains(G1).doesNotContain(SERIAL);

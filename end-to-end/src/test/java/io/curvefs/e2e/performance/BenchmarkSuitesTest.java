@@ -132,6 +132,7 @@ class BenchmarkSuitesTest {
       strings = {
         "authentication",
         "bucket-import",
+        "first-files",
         "maintenance",
         "metadata-scale",
         "posix",
