@@ -101,4 +101,28 @@ class BucketRequestOptionsTest extends InspectionFixture {
         .contains("needs --sse kms");
     assertThat(s3.requests()).isEmpty();
   }
+
+  @Test
+  void small_writes_are_on_by_default_unless_encryption_is_required() throws IOException {
+    assertThat(createStrict("both", "--sse=s3", "--small-writes=on").err()).contains("--sse");
+    assertSucceeded(createStrict("encrypted", "--sse=s3"));
+    assertThat(info("encrypted").get("small_writes").asString()).isEqualTo("off");
+
+    try (MemoryS3Server plain = MemoryS3Server.start()) {
+      plain.bucket("plain");
+      assertSucceeded(
+          curvefs(
+              "fs",
+              "create",
+              "plain",
+              "--bucket=plain",
+              "--endpoint=" + plain.endpoint(),
+              "--access-key=a",
+              "--secret-key=b"));
+      assertThat(info("plain").get("small_writes").asString()).isEqualTo("on");
+
+      assertSucceeded(curvefs("fs", "set", "plain", "--small-writes=off"));
+      assertThat(info("plain").get("small_writes").asString()).isEqualTo("off");
+    }
+  }
 }

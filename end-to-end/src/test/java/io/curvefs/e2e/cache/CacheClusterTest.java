@@ -67,7 +67,7 @@ class CacheClusterTest {
   @BeforeAll
   static void mount() {
     cluster = SharedCluster.get();
-    fileSystem = SharedCluster.newFileSystem();
+    fileSystem = SharedCluster.newFileSystemWithoutSmallWrites();
     writer = cluster.unmounted(fileSystem, "memcached_populate=all");
     reader = cluster.unmounted(fileSystem, "cache_size=0");
     without = cluster.unmounted(fileSystem, "nomemcached");

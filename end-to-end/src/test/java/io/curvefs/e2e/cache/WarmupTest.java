@@ -56,7 +56,7 @@ class WarmupTest {
     String cache = "cache_dir=" + cluster.directory().resolve("cache-of-two");
     mount =
         cluster.mount(
-            SharedCluster.newFileSystem(),
+            SharedCluster.newFileSystemWithoutSmallWrites(),
             cache,
             "attr_timeout=3600",
             "entry_timeout=3600",

@@ -51,7 +51,8 @@ class ReadOnlyKeysTest {
               "--bucket=data",
               "--endpoint=" + s3.endpoint(),
               "--access-key=writer",
-              "--secret-key=one")
+              "--secret-key=one",
+              Cluster.NO_SMALL_WRITES)
           .ok();
       Mount writing = cluster.mount("train", "cache_size=0");
       Shell.bash(writing.root(), "echo content > file");

@@ -41,7 +41,7 @@ class LifeTest {
   @BeforeAll
   static void start() {
     cluster = SharedCluster.get();
-    mount = cluster.mount(SharedCluster.newFileSystem());
+    mount = cluster.mount(SharedCluster.newFileSystemWithoutSmallWrites());
   }
 
   @AfterAll

@@ -236,7 +236,7 @@ class SupervisorTest {
   @Test
   void a_worker_that_is_killed_while_it_invalidates_pages_does_not_block_its_successor() {
     try (Cluster own = new Cluster(1)) {
-      own.createFileSystem(Storage.BUCKET, "fs");
+      own.createFileSystem(Storage.BUCKET, "fs", Cluster.NO_SMALL_WRITES);
       Mount writer = own.mount("fs", "cache_size=0");
       Shell.bash(writer.root(), "echo content > stuck");
       Mount mount = own.mount("fs", "writeback");

@@ -49,7 +49,7 @@ class CostTest {
   @BeforeAll
   static void mount() throws IOException {
     cluster = new Cluster(1);
-    cluster.createFileSystem("cost", "--trash", "7d");
+    cluster.createFileSystem("cost", "--trash", "7d", Cluster.NO_SMALL_WRITES);
     mount = cluster.mount("cost", LONG_TIMEOUTS);
     other =
         cluster.mount(mount.fileSystem(), LONG_TIMEOUTS[0], LONG_TIMEOUTS[1], "open_cache=3600");

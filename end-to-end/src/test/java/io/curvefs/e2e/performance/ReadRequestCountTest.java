@@ -55,7 +55,7 @@ class ReadRequestCountTest {
 
   @BeforeAll
   static void mount() {
-    writer = SharedCluster.get().unmounted(SharedCluster.newFileSystem());
+    writer = SharedCluster.get().unmounted(SharedCluster.newFileSystemWithoutSmallWrites());
     reader =
         SharedCluster.get()
             .unmounted(writer.fileSystem(), "attr_timeout=3600", "entry_timeout=3600");

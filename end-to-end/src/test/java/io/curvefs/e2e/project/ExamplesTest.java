@@ -31,7 +31,7 @@ class ExamplesTest {
 
   @BeforeAll
   static void mount() {
-    mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    mount = SharedCluster.get().mount(SharedCluster.newFileSystemWithoutSmallWrites());
   }
 
   @AfterAll

@@ -56,7 +56,7 @@ class CrashTest {
             1,
             List.of(
                 "--session-lease-millis=" + SESSION_LEASE_MILLIS, "--metadata-lease-millis=5000"));
-    cluster.createFileSystem("crashes");
+    cluster.createFileSystem("crashes", Cluster.NO_SMALL_WRITES);
     mount = cluster.unmounted("crashes");
     impatient = cluster.unmounted("crashes", "meta_timeout=3", "s3_timeout=5");
   }

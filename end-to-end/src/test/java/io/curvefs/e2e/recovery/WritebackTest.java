@@ -41,7 +41,7 @@ class WritebackTest {
   @BeforeAll
   static void start() {
     cluster = new Cluster(1);
-    cluster.createFileSystem(FILE_SYSTEM);
+    cluster.createFileSystem(FILE_SYSTEM, Cluster.NO_SMALL_WRITES);
     other = cluster.mount(FILE_SYSTEM, "attr_timeout=0", "entry_timeout=0");
   }
 
