@@ -37,6 +37,9 @@ final class CachedDirectory {
 
   boolean wasPrefetched;
 
+  /** Whether this mount has created the directory, and has not prefetched it yet. */
+  boolean isNew;
+
   /** Whether this instance has left the cache, and so misses changes and recalls. */
   boolean isEvicted;
 
@@ -269,6 +272,16 @@ final class CachedDirectory {
 
   private boolean isLeasedInRange(ByteString name) {
     return range.epoch != 0 && isInRange(name) && expiry.isLeased(range);
+  }
+
+  /**
+   * Lets a directory that can now be leased be prefetched again. A listing without a lease answers
+   * no lookup of a missing name, but that of a tree walk still serves listings.
+   */
+  void dropUnleasedListing() {
+    if (isComplete && !range.wasLeased && !range.isWalked) {
+      resetRange();
+    }
   }
 
   private void resetRange() {

@@ -203,6 +203,9 @@ final class DirectoryListingCache {
       CachedDentry fetched = entry(dentry, childVersion, null);
       fetched.directoryVersion = directoryVersion;
       synchronized (known) {
+        if (leased != null) {
+          known.dropUnleasedListing();
+        }
         return read.mayStore(name) ? known.putFetched(name, fetched, leased) : 0;
       }
     }
@@ -296,7 +299,8 @@ final class DirectoryListingCache {
     int max;
     synchronized (known) {
       if (known.isPrefetching
-          || known.lookups < (known.wasPrefetched ? PAGE_COST : FIRST_PAGE_COST)) {
+          || (!known.isNew
+              && known.lookups < (known.wasPrefetched ? PAGE_COST : FIRST_PAGE_COST))) {
         return false;
       }
       known.beginPage(known.end(), false, entryNanos);
@@ -306,7 +310,9 @@ final class DirectoryListingCache {
       }
       max = known.wasPrefetched ? PAGE_SIZE : FIRST_PAGE_SIZE;
       known.isPrefetching = true;
-      known.wasPrefetched = true;
+      // The page of a new directory is not leased if it is read just as the mkdir finishes.
+      known.wasPrefetched = !known.isNew;
+      known.isNew = false;
       known.lookups = 0;
     }
     try {
@@ -335,6 +341,11 @@ final class DirectoryListingCache {
   /** Must be called last, because a concurrent listing may have seen the previous state. */
   private void countChange(InodeId directory) {
     changes.incrementAndGet(stripe(directory));
+  }
+
+  /** Makes the first lookup in a new directory list it instead, which answers all later ones. */
+  void created(InodeId directory) {
+    withDirectory(directory, known -> known.isNew = true);
   }
 
   /**

@@ -144,6 +144,9 @@ public final class NamespaceMutator {
   private Attributes created(Create.Builder create, MutationResult changed) {
     InodeId child = new InodeId(changed.reply().getInode().getId());
     changed(new InodeId(create.getParent()), create.getName(), child, changed);
+    if (create.getType() == FileType.DIRECTORY && changed.stamp() != null) {
+      names.created(child);
+    }
     return cache.putMutated(changed);
   }
 

@@ -18,13 +18,19 @@ public final class EntryOperations {
   private static final int SYMLINK_MODE = 0777;
 
   private final NamespaceClient namespace;
+  private final NameResolver paths;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final VfsOptions options;
 
   EntryOperations(
-      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, VfsOptions options) {
+      NamespaceClient namespace,
+      NameResolver paths,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      VfsOptions options) {
     this.namespace = namespace;
+    this.paths = paths;
     this.files = files;
     this.quotas = quotas;
     this.options = options;
@@ -34,9 +40,12 @@ public final class EntryOperations {
   public Attributes make(
       CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
       throws ErrorCodeException {
-    return namespace
-        .mutator()
-        .create(prepareCreate(caller, parent, name, type, mode).setRdev(rdev));
+    Attributes made =
+        namespace.mutator().create(prepareCreate(caller, parent, name, type, mode).setRdev(rdev));
+    if (made.isDirectory()) {
+      paths.onDirectoryCreated(made.id());
+    }
+    return made;
   }
 
   public Attributes symlink(

@@ -1,5 +1,7 @@
 package io.curvefs.client.vfs;
 
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
@@ -13,6 +15,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Timestamp;
 import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Resolves names for the kernel, and decides how long it may cache them.
@@ -39,6 +42,15 @@ public final class NameResolver {
   /** A subdirectory of this age is pinned in any directory, because it may lead to a dataset. */
   private static final long QUIET_SUBDIRECTORY_SECONDS = 60;
 
+  /**
+   * A directory that this mount has created is pinned after this many lookups. An installer walks
+   * through its new directories dozens of times for each file, whereas a directory that serves as a
+   * lock or holds a few files stays unpinned, and another host can rename it without waiting.
+   */
+  static final int NEW_DIRECTORY_LOOKUPS = 128;
+
+  private static final int NEW_DIRECTORIES_MAX = 4096;
+
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
 
@@ -50,6 +62,11 @@ public final class NameResolver {
   private final InodeId root;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
+
+  /** The number of lookups of each directory that this mount has created. */
+  private final Cache<InodeId, AtomicLong> newDirectories =
+      Caffeine.newBuilder().maximumSize(NEW_DIRECTORIES_MAX).executor(Runnable::run).build();
+
   private volatile long retryPeriodEnd = System.nanoTime();
 
   /** Supplies attributes as this mount reports them. */
@@ -176,11 +193,24 @@ public final class NameResolver {
         return !isRetryPeriod() || namespace.isLeased(parent, name) ? unleased : Duration.ZERO;
       }
       boolean mayPin =
-          isQuiet || (child.isDirectory() && age(child, now) > QUIET_SUBDIRECTORY_SECONDS);
+          isQuiet
+              || (child.isDirectory()
+                  && (age(child, now) > QUIET_SUBDIRECTORY_SECONDS
+                      || countLookup(child.id()) > NEW_DIRECTORY_LOOKUPS));
       return mayPin && !pinned.isZero() && namespace.pinName(parent, name, child.id())
           ? pinned
           : Duration.ZERO;
     };
+  }
+
+  void onDirectoryCreated(InodeId directory) {
+    newDirectories.put(directory, new AtomicLong());
+  }
+
+  /** Returns the lookups of a directory including this one, or 0 unless this mount created it. */
+  private long countLookup(InodeId directory) {
+    AtomicLong lookups = newDirectories.getIfPresent(directory);
+    return lookups == null ? 0 : lookups.incrementAndGet();
   }
 
   /** A change time far in the future comes from a host with a wrong clock. */

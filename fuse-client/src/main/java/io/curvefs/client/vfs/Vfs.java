@@ -53,7 +53,7 @@ public final class Vfs {
     this.quotas = new QuotaEnforcer(namespace, files);
     this.attributes = new AttributeOperations(namespace, files, quotas, kernelCache, options);
     this.paths = new NameResolver(namespace, attributes::get, options.root());
-    this.entries = new EntryOperations(namespace, files, quotas, options);
+    this.entries = new EntryOperations(namespace, paths, files, quotas, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
     this.handles = new HandleOperations(namespace, files, entries, locks, kernelCache, options);
     ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);

@@ -266,6 +266,27 @@ class PinnedNamesTest {
   }
 
   @Test
+  void a_new_directory_is_pinned_only_by_its_creator_and_after_many_lookups() throws Exception {
+    make(ROOT, "own", FileType.DIRECTORY);
+    writer.vfs.entries().make(CALLER, ROOT, name("foreign"), FileType.DIRECTORY, 0755, 0);
+    for (int i = 0; i < NameResolver.NEW_DIRECTORY_LOOKUPS; i++) {
+      assertThat(timeout(reader, "own", 0)).isZero();
+      assertThat(timeout(reader, "foreign", 0)).isZero();
+    }
+    AtomicLong start = new AtomicLong();
+    WritebackFixture.awaitThat(
+        "a timeout",
+        () -> {
+          start.set(System.nanoTime());
+          return timeout(reader, "own", 0).equals(SECOND);
+        });
+    assertThat(timeout(reader, "foreign", 0)).isZero();
+
+    writer.vfs.entries().rename(ROOT, name("own"), ROOT, name("moved"));
+    assertThat(System.nanoTime()).isGreaterThan(start.get() + SECOND.toNanos());
+  }
+
+  @Test
   void an_old_subdirectory_is_pinned_while_its_parent_keeps_changing() throws Exception {
     String dataset = directoryInAnotherGroup();
     WritebackFixture.awaitThat(

@@ -124,7 +124,8 @@ public final class MaintenanceScheduler implements AutoCloseable {
 
   public void start() {
     every(TRANSACTIONS_ROUND_MILLIS, transactions::resolve);
-    every(ROUND_MILLIS, transactions::resume);
+    every(TRANSACTIONS_ROUND_MILLIS, transactions::forget);
+    every(ROUND_MILLIS, (group, leadership) -> transactions.resume(group));
     every(ROUND_MILLIS, this::maintainNamespace);
     every(RECOUNTS_ROUND_MILLIS, this::recount);
     every(ROUND_MILLIS, this::maintainObjects);

@@ -196,7 +196,7 @@ public final class LeaderState {
   void finished(TransactionId transaction, boolean committed) {
     List<InodeChange> changes = prepared.remove(transaction);
     if (changes != null) {
-      changes.forEach(change -> change.endTransaction(committed));
+      changes.forEach(change -> change.end(committed, 0));
     }
   }
 

@@ -149,23 +149,35 @@ public final class MetadataRaftGroup {
    * CONFLICT if leases cannot be recalled quickly, or if an effect requires a closed file that has
    * been opened since planning. Fails with a {@link ErrorCodeException} if the entry was not
    * appended to the log.
+   *
+   * @param session the requesting session, or null if its own leases must be recalled too
+   * @param lease the session's lease, or 0 if it has none
+   * @param deadline the latest time to propose the change
    */
-  public CompletableFuture<Outcome> decide(
-      LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+  public CompletableFuture<ChangeResult> decide(
+      LeaderState leader,
+      Timestamp time,
+      Mutation.Builder mutation,
+      @Nullable SessionId session,
+      long lease,
+      Deadline deadline) {
     InodeChange change =
-        beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList());
-    return proposeWithRecallTimeout(
+        beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList(), session);
+    CompletableFuture<Outcome> outcome =
+        proposeWithRecallTimeout(
             isStalled(leader, mutation.getFileSystem(), mutation.getEffectsList()),
             nameDelay(leader, change, mutation),
             () ->
                 leadership == leader
-                    ? proposeUnleased(leader, time, mutation)
+                    ? proposeBefore(deadline, leader, time, mutation)
                     : RpcErrors.failed(
-                        new ErrorCodeException(ErrorCode.BUSY, "the group's leader has changed")))
-        .whenComplete(
-            (outcome, failure) ->
-                change.endTransaction(
-                    outcome != null && outcome.getKind() == Outcome.Kind.APPLIED));
+                        new ErrorCodeException(ErrorCode.BUSY, "the group's leader has changed")));
+    return endAfter(outcome, change, lease)
+        .thenApply(
+            result ->
+                session != null
+                    ? result
+                    : new ChangeResult(result.outcome(), InodeLeaseTable.ChangeLeaseInfo.NONE));
   }
 
   /**
@@ -224,19 +236,21 @@ public final class MetadataRaftGroup {
       @Nullable SessionId session,
       long lease,
       Deadline deadline) {
+    List<Effect> effects = mutation.getEffectsList();
+    InodeChange change =
+        begin(leader, mutation.getFileSystem(), ChangedInodes.withNew(effects), session);
+    if (ChangedInodes.createDirectoryOrSymlink(effects)) {
+      change.skipCooldownIfUncontended(ChangedInodes.of(effects));
+    }
     return proposeAfterRecall(
-        leader,
-        mutation,
-        begin(
-            leader,
-            mutation.getFileSystem(),
-            ChangedInodes.withNew(mutation.getEffectsList()),
-            session),
-        lease,
-        () ->
-            deadline.hasPassed()
-                ? CompletableFuture.completedFuture(CONFLICT)
-                : proposeUnleased(leader, time, mutation));
+        leader, mutation, change, lease, () -> proposeBefore(deadline, leader, time, mutation));
+  }
+
+  private CompletableFuture<Outcome> proposeBefore(
+      Deadline deadline, LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+    return deadline.hasPassed()
+        ? CompletableFuture.completedFuture(CONFLICT)
+        : proposeUnleased(leader, time, mutation);
   }
 
   private CompletableFuture<Outcome> proposeUnleased(
@@ -265,9 +279,17 @@ public final class MetadataRaftGroup {
       InodeChange change,
       long lease,
       Supplier<CompletableFuture<Outcome>> propose) {
-    return nameDelay(leader, change, mutation)
-        .thenCompose(MetadataRaftGroup::elapse)
-        .thenCompose(free -> propose.get())
+    return endAfter(
+        nameDelay(leader, change, mutation)
+            .thenCompose(MetadataRaftGroup::elapse)
+            .thenCompose(free -> propose.get()),
+        change,
+        lease);
+  }
+
+  private static CompletableFuture<ChangeResult> endAfter(
+      CompletableFuture<Outcome> proposal, InodeChange change, long lease) {
+    return proposal
         .whenComplete(
             (outcome, failure) -> {
               if (failure != null) {
@@ -277,7 +299,7 @@ public final class MetadataRaftGroup {
         .thenApply(
             outcome ->
                 new ChangeResult(
-                    outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
+                    outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED, lease)));
   }
 
   private CompletableFuture<Long> nameDelay(
@@ -320,10 +342,11 @@ public final class MetadataRaftGroup {
   }
 
   private static InodeChange beginTransactionPart(
-      LeaderState leader, int fileSystem, List<Effect> effects) {
-    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+      LeaderState leader, int fileSystem, List<Effect> effects, @Nullable SessionId session) {
+    Collection<InodeId> inodes = ChangedInodes.of(effects);
+    InodeChange change = begin(leader, fileSystem, inodes, session);
     if (ChangedInodes.onlyInsert(effects)) {
-      change.markOnlyInserts();
+      change.skipCooldown(inodes); // after a mkdir, paths through the parent are about to be used
     }
     return change;
   }
@@ -349,7 +372,7 @@ public final class MetadataRaftGroup {
       PrepareTransaction.Builder prepare,
       @Nullable SessionId changer) {
     InodeChange change =
-        beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList());
+        beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList(), null);
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(

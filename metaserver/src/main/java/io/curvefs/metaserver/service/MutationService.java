@@ -67,9 +67,6 @@ record MutationService(
   /** Delay before a request checks again whether a transaction has released its rows. */
   private static final int LOCKED_PAUSE_MICROS = 500;
 
-  /** Empty lease information, for changes whose leases were all recalled beforehand. */
-  private static final ChangeLeaseInfo NO_LEASE_INFO = new ChangeLeaseInfo(List.of(), 0, List.of());
-
   CompletableFuture<MutateReply> handle(
       MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
     if (request.getSlot() < 0 || request.getSlot() >= ReplyCache.PER_SESSION_MAX) {
@@ -182,7 +179,7 @@ record MutationService(
               leadership,
               request.getTime(),
               mutation(leadership, plan),
-              isInScope(plan) ? session : null,
+              ChangedInodes.areInScope(request, effects(plan)) ? session : null,
               request.getLease(),
               deadline)
           .whenComplete(
@@ -190,13 +187,6 @@ record MutationService(
                   closeUnlessApplied(
                       leadership, created, changed == null ? null : changed.outcome()))
           .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()));
-    }
-
-    /** Whether the sender expects every change of the plan, and so needs no recall. */
-    private boolean isInScope(MutationPlan plan) {
-      return !request.hasScope()
-          || ChangedInodes.of(effects(plan)).stream()
-              .allMatch(inode -> request.getScope().getInodesList().contains(inode.value()));
     }
 
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
@@ -283,7 +273,7 @@ record MutationService(
     private CompletableFuture<MutateReply> acrossGroups(LeaderState leadership) {
       return transactions
           .run(group, leadership, request, id, deadline, transactionThreads)
-          .thenCompose(outcome -> conclude(leadership, outcome))
+          .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()))
           .exceptionallyCompose(
               failure ->
                   RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
@@ -293,7 +283,7 @@ record MutationService(
     }
 
     private CompletableFuture<MutateReply> conclude(LeaderState leadership, Outcome outcome) {
-      return conclude(leadership, outcome, NO_LEASE_INFO);
+      return conclude(leadership, outcome, ChangeLeaseInfo.NONE);
     }
 
     /**
@@ -418,7 +408,7 @@ record MutationService(
 
   /** The reply to a request that was applied earlier. */
   static MutateReply replayedReply(Outcome outcome) {
-    return reply(outcome, NO_LEASE_INFO).build();
+    return reply(outcome, ChangeLeaseInfo.NONE).build();
   }
 
   private static MutateReply.Builder reply(Outcome outcome, ChangeLeaseInfo leaseInfo) {

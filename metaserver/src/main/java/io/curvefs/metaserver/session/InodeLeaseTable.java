@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.session;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -476,7 +477,7 @@ public final class InodeLeaseTable {
   /** An in-progress change of inodes. They are not leased to other sessions until it ends. */
   public final class InodeChange {
     private final int changer;
-    private volatile boolean onlyInserts;
+    private volatile Collection<InodeId> withoutCooldown = List.of();
     private final long began = nanoTime.getAsLong();
     private final List<FileKey> files;
     private final CompletableFuture<@Nullable Void> recalled;
@@ -526,61 +527,90 @@ public final class InodeLeaseTable {
           });
     }
 
-    /** Ends the change, whether or not it was applied. Must be called exactly once. */
+    /** Ends the change, whether or not it was applied. A change must end exactly once. */
     public void end() {
-      end(0);
-    }
-
-    /** Declares that this part of a transaction makes no cached name stale. */
-    public void markOnlyInserts() {
-      onlyInserts = true;
+      end(0, List.of());
     }
 
     /**
-     * Ends the part of a transaction. After a committed mkdir, its inodes can be leased again at
-     * once, because the session is about to fill the directory. Otherwise they stay unleased for a
-     * while: the retry of an aborted transaction must not wait for recalls, and the retry of an
-     * open whose file was replaced must hold the new file, which it does only without a lease.
+     * Lets any session lease these inodes right after the change is applied. The change must make
+     * no cached name stale: the retry of an open whose file was replaced must hold the new file,
+     * which it does only without a lease.
      */
-    public void endTransaction(boolean committed) {
-      if (!committed || !onlyInserts) {
-        end();
-        return;
-      }
-      synchronized (InodeLeaseTable.this) {
-        long now = nanoTime.getAsLong();
-        files.forEach(file -> changes.endWithoutPause(file, now));
-      }
+    public void skipCooldown(Collection<InodeId> inodes) {
+      withoutCooldown = inodes;
     }
 
-    /**
-     * Ends the change and leases the inodes to the session that made it, which is about to receive
-     * their new state.
-     *
-     * @param lease the session's lease number
-     */
-    public ChangeLeaseInfo end(long lease) {
+    /** Like {@link #skipCooldown}, unless other sessions use the inodes or they keep changing. */
+    public void skipCooldownIfUncontended(Collection<InodeId> inodes) {
       synchronized (InodeLeaseTable.this) {
-        long now = nanoTime.getAsLong();
         for (FileKey file : files) {
-          changes.end(file, changer, now);
-        }
-        List<InodeId> inodes = files.stream().map(FileKey::inode).distinct().toList();
-        LeaseHolder holder = byLease.get(lease);
-        if (files.isEmpty()
-            || holder == null
-            || holder.until - now <= 0
-            || holder.session.value() != changer) {
-          return new ChangeLeaseInfo(inodes, 0, List.of());
-        }
-        List<InodeId> notLeased = new ArrayList<>();
-        for (FileKey file : files) {
-          if (!lease(holder, began, file)) {
-            notLeased.add(file.inode());
+          if (inodes.contains(file.inode()) && changes.isContended(file, began)) {
+            return;
           }
         }
-        return new ChangeLeaseInfo(inodes, lease, notLeased);
       }
+      skipCooldown(inodes);
+    }
+
+    /**
+     * Ends the change. If it was not applied, all its inodes stay unleased for a while, so that a
+     * retry need not wait for recalls.
+     *
+     * @param lease see {@link #end(long)}
+     */
+    @CanIgnoreReturnValue
+    public ChangeLeaseInfo end(boolean isApplied, long lease) {
+      return isApplied ? end(lease) : end(0, List.of());
+    }
+
+    /**
+     * Ends an applied change and leases the inodes to the session that made it, which is about to
+     * receive their new state.
+     *
+     * @param lease the session's lease number, or 0
+     */
+    public ChangeLeaseInfo end(long lease) {
+      return end(lease, withoutCooldown);
+    }
+
+    @CanIgnoreReturnValue
+    private ChangeLeaseInfo end(long lease, Collection<InodeId> leasableAtOnce) {
+      synchronized (InodeLeaseTable.this) {
+        long now = nanoTime.getAsLong();
+        for (FileKey file : files) {
+          if (!leasableAtOnce.contains(file.inode())) {
+            changes.end(file, changer, now);
+          }
+        }
+        ChangeLeaseInfo leased = leaseToChanger(lease, now);
+        // Last, because it denies a lease to every request that began earlier, including this one.
+        for (FileKey file : files) {
+          if (leasableAtOnce.contains(file.inode())) {
+            changes.endWithoutPause(file, now);
+          }
+        }
+        return leased;
+      }
+    }
+
+    @GuardedBy("InodeLeaseTable.this")
+    private ChangeLeaseInfo leaseToChanger(long lease, long now) {
+      List<InodeId> inodes = files.stream().map(FileKey::inode).distinct().toList();
+      LeaseHolder holder = byLease.get(lease);
+      if (files.isEmpty()
+          || holder == null
+          || holder.until - now <= 0
+          || holder.session.value() != changer) {
+        return new ChangeLeaseInfo(inodes, 0, List.of());
+      }
+      List<InodeId> notLeased = new ArrayList<>();
+      for (FileKey file : files) {
+        if (!lease(holder, began, file)) {
+          notLeased.add(file.inode());
+        }
+      }
+      return new ChangeLeaseInfo(inodes, lease, notLeased);
     }
   }
 
@@ -590,7 +620,10 @@ public final class InodeLeaseTable {
    * @param lease the lease number, or 0 if none of the inodes is leased
    * @param notLeased the inodes that are not leased
    */
-  public record ChangeLeaseInfo(List<InodeId> changed, long lease, List<InodeId> notLeased) {}
+  public record ChangeLeaseInfo(List<InodeId> changed, long lease, List<InodeId> notLeased) {
+    /** For a change whose leases were all recalled beforehand. */
+    public static final ChangeLeaseInfo NONE = new ChangeLeaseInfo(List.of(), 0, List.of());
+  }
 
   /** Begins to change inodes. */
   public InodeChange begin(int fileSystem, Collection<InodeId> inodes) {

@@ -86,6 +86,12 @@ final class LeaseConflictTracker {
     rangeChanging[rangeCell(file)]++;
   }
 
+  /** Whether a change in progress has met a recall, another session's change or a cooldown. */
+  boolean isContended(FileKey file, long began) {
+    int cell = cell(file);
+    return changingBy[cell] == SEVERAL || began - changed[cell] < cooldownNanos;
+  }
+
   /** Records that all holders have acknowledged a recall. */
   void end(FileKey file) {
     changing[cell(file)]--;

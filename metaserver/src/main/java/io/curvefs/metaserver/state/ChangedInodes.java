@@ -2,7 +2,9 @@ package io.curvefs.metaserver.state;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.MutateRequest;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashSet;
@@ -41,6 +43,26 @@ public final class ChangedInodes {
       }
     }
     return changed;
+  }
+
+  /** Returns whether the effects are those of a mkdir or a symlink. */
+  public static boolean createDirectoryOrSymlink(List<Effect> effects) {
+    for (Effect effect : effects) {
+      FileType type = effect.getInsertInode().getInode().getType();
+      if (type == FileType.DIRECTORY || type == FileType.SYMLINK) {
+        return onlyInsert(effects);
+      }
+    }
+    return false;
+  }
+
+  /**
+   * Whether the sender of a request expects every change of the effects, and so needs no recall.
+   */
+  public static boolean areInScope(MutateRequest request, List<Effect> effects) {
+    return !request.hasScope()
+        || of(effects).stream()
+            .allMatch(inode -> request.getScope().getInodesList().contains(inode.value()));
   }
 
   /**

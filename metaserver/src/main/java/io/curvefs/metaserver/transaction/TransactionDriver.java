@@ -4,12 +4,15 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.MetadataRaftGroup.ChangeResult;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
 import io.curvefs.metaserver.operation.MutationPlan;
 import io.curvefs.metaserver.operation.MutationPlanner;
+import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FinishTransaction;
@@ -68,7 +71,7 @@ public record TransactionDriver(
    *     deadline expires first, or with {@link NotLeaderException} if the home group's leader has
    *     changed; the outcome is then unknown
    */
-  public CompletableFuture<Outcome> run(
+  public CompletableFuture<ChangeResult> run(
       MetadataRaftGroup home,
       LeaderState leadership,
       MutateRequest request,
@@ -82,7 +85,7 @@ public record TransactionDriver(
         threads);
   }
 
-  private CompletableFuture<Outcome> attempt(
+  private CompletableFuture<ChangeResult> attempt(
       int number, Supplier<TransactionAttempt> attempts, Deadline deadline, Executor threads) {
     Deadline latestStart = deadline.latestStart();
     return CompletableFuture.completedFuture(attempts)
@@ -157,7 +160,7 @@ public record TransactionDriver(
     }
 
     /** Returns empty after a conflict; the caller then retries. */
-    Optional<Outcome> run() throws ErrorCodeException, NotLeaderException {
+    Optional<ChangeResult> run() throws ErrorCodeException, NotLeaderException {
       boolean inDoubt = false;
       boolean committed = false;
       try {
@@ -188,13 +191,13 @@ public record TransactionDriver(
           }
         }
         inDoubt = true;
-        Outcome outcome =
+        ChangeResult result =
             GroupResponseWaiter.awaitLocal(decide(plan, ours == null ? List.of() : ours));
         inDoubt = false;
-        committed = outcome.getKind() == Outcome.Kind.APPLIED;
-        return switch (outcome.getKind()) {
+        committed = result.outcome().getKind() == Outcome.Kind.APPLIED;
+        return switch (result.outcome().getKind()) {
           case CONFLICT, LOCKED -> Optional.empty();
-          default -> Optional.of(outcome);
+          default -> Optional.of(result);
         };
       } catch (CannotPlanYetException e) {
         return Optional.empty();
@@ -259,7 +262,7 @@ public record TransactionDriver(
           .orElseThrow();
     }
 
-    private CompletableFuture<Outcome> decide(MutationPlan plan, List<Effect> ours) {
+    private CompletableFuture<ChangeResult> decide(MutationPlan plan, List<Effect> ours) {
       Mutation.Builder mutation = TransactionDriver.mutation(plan, request, requestId, ours);
       mutation.setEra(placement.haveEras() ? leadership.era() : 0);
       if (!prepared.isEmpty()) {
@@ -267,7 +270,21 @@ public record TransactionDriver(
         prepared.forEach(group -> decision.addParticipants(group.value()));
         mutation.setDecision(decision);
       }
-      return home.decide(leadership, request.getTime(), mutation);
+      SessionId sender = updatesOwnCache(ours) ? new SessionId(requestId.getSession()) : null;
+      return home.decide(
+          leadership, request.getTime(), mutation, sender, request.getLease(), deadline);
+    }
+
+    /**
+     * Whether the sender can update its cache of the home group from the response, and so needs no
+     * recall there. That holds if the request adds or removes a single name.
+     */
+    private boolean updatesOwnCache(List<Effect> ours) {
+      return (request.hasCreate()
+              || request.hasLink()
+              || request.hasUnlink()
+              || request.hasRemoveDir())
+          && ChangedInodes.areInScope(request, ours);
     }
 
     private void finish(boolean commit) {
@@ -275,7 +292,7 @@ public record TransactionDriver(
         return;
       }
       FinishTransaction finish = FinishTransaction.newBuilder().setId(id).setCommit(commit).build();
-      finisher.finish(home, leadership, finish, List.copyOf(prepared));
+      finisher.finish(home, finish, List.copyOf(prepared));
       log.debug("transaction {} {}", id, commit ? "committed" : "aborted");
     }
   }

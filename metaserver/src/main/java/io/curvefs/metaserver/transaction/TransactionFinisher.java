@@ -17,11 +17,14 @@ import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,6 +45,9 @@ public final class TransactionFinisher {
   /** Transactions that are currently being finished. */
   private final Set<TransactionId> finishing = ConcurrentHashMap.newKeySet();
 
+  /** Those of {@link #finishing} that only wait for {@link #forget}, by home group. */
+  private final Map<RaftGroupId, BlockingQueue<TransactionId>> finished = new ConcurrentHashMap<>();
+
   /** Prepared transactions with a status query to their home group in flight. */
   private final Set<TransactionId> querying = ConcurrentHashMap.newKeySet();
 
@@ -58,11 +64,7 @@ public final class TransactionFinisher {
   /**
    * Notifies all participants asynchronously. {@link #resume} retries those that are unreachable.
    */
-  void finish(
-      MetadataRaftGroup home,
-      LeaderState leadership,
-      FinishTransaction finish,
-      List<RaftGroupId> participants) {
+  void finish(MetadataRaftGroup home, FinishTransaction finish, List<RaftGroupId> participants) {
     if (!finishing.add(finish.getId())) {
       return;
     }
@@ -72,14 +74,13 @@ public final class TransactionFinisher {
             participants.stream()
                 .map(participant -> groups.send(participant, request, deadline))
                 .toArray(CompletableFuture[]::new))
-        .thenCompose(
-            notified ->
-                finish.getCommit()
-                    ? home.propose(leadership, deleteDecisionEntry(finish.getId()))
-                    : CompletableFuture.completedFuture(null))
         .whenComplete(
             (done, failure) -> {
-              finishing.remove(finish.getId());
+              if (failure == null && finish.getCommit()) {
+                finishedIn(home).add(finish.getId());
+              } else {
+                finishing.remove(finish.getId());
+              }
               if (failure != null) {
                 log.debug("transaction {} is not finished yet", finish.getId(), failure);
               }
@@ -133,20 +134,35 @@ public final class TransactionFinisher {
         .build();
   }
 
-  private static LogEntry deleteDecisionEntry(TransactionId id) {
-    return LogEntry.newBuilder().setForget(ForgetTransactions.newBuilder().addIds(id)).build();
+  private BlockingQueue<TransactionId> finishedIn(MetadataRaftGroup home) {
+    return finished.computeIfAbsent(home.id(), group -> new LinkedBlockingQueue<>());
+  }
+
+  /**
+   * Deletes the decisions that all participants have applied, many in one entry. Called frequently
+   * on each group's leader. {@link #resume} finds the decisions of an entry that fails.
+   */
+  public void forget(MetadataRaftGroup group, LeaderState leadership) {
+    BlockingQueue<TransactionId> queue = finishedIn(group);
+    for (int left = queue.size(); left > 0; left -= ROWS_PER_ROUND) {
+      List<TransactionId> ids = new ArrayList<>();
+      queue.drainTo(ids, ROWS_PER_ROUND);
+      ForgetTransactions.Builder forget = ForgetTransactions.newBuilder().addAllIds(ids);
+      group
+          .propose(leadership, LogEntry.newBuilder().setForget(forget).build())
+          .whenComplete((outcome, failure) -> ids.forEach(finishing::remove));
+    }
   }
 
   /**
    * Resumes transactions that are decided but not finished. Called periodically on each group's
    * leader.
    */
-  public void resume(MetadataRaftGroup group, LeaderState leadership) {
+  public void resume(MetadataRaftGroup group) {
     for (Row row : group.rows().scan(RowKeys.decisions(), null, ROWS_PER_ROUND)) {
       Decision decision = row.parse(Decision.parser());
       finish(
           group,
-          leadership,
           FinishTransaction.newBuilder().setId(decision.getId()).setCommit(true).build(),
           decision.getParticipantsList().stream().map(RaftGroupId::new).toList());
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -20,7 +21,9 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Reserve;
+import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -135,7 +138,14 @@ class BlockMovesTest extends SpaceFixture {
     assertThat(
             local
                 .group()
-                .decide(local.leadership(), WallClock.SYSTEM.now(), planned)
+                .decide(
+                    local.leadership(),
+                    WallClock.SYSTEM.now(),
+                    planned,
+                    null,
+                    0,
+                    Deadline.in(Duration.ofMinutes(1)))
+                .thenApply(MetadataRaftGroup.ChangeResult::outcome)
                 .get(60, TimeUnit.SECONDS)
                 .getKind())
         .isEqualTo(Outcome.Kind.CONFLICT);

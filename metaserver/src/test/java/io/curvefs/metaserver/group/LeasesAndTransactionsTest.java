@@ -21,8 +21,10 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -81,13 +83,18 @@ class LeasesAndTransactionsTest {
   }
 
   private CompletableFuture<Outcome> decide() {
-    return group.decide(
-        local.leadership(),
-        WallClock.SYSTEM.now(),
-        Mutation.newBuilder()
-            .setFileSystem(LocalGroup.FILE_SYSTEM)
-            .addEffects(CHANGE)
-            .setDecision(Decision.newBuilder().setId(ID)));
+    return group
+        .decide(
+            local.leadership(),
+            WallClock.SYSTEM.now(),
+            Mutation.newBuilder()
+                .setFileSystem(LocalGroup.FILE_SYSTEM)
+                .addEffects(CHANGE)
+                .setDecision(Decision.newBuilder().setId(ID)),
+            null,
+            0,
+            Deadline.in(Duration.ofMinutes(1)))
+        .thenApply(MetadataRaftGroup.ChangeResult::outcome);
   }
 
   private static Outcome.Kind kind(CompletableFuture<Outcome> outcome) throws Exception {

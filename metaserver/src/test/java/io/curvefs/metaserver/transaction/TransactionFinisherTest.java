@@ -6,8 +6,10 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.proto.Decision;
 import io.curvefs.proto.ForgetTransactions;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateReply.TransactionStatus;
 import io.curvefs.proto.PrepareTransaction;
@@ -56,6 +58,32 @@ class TransactionFinisherTest {
     assertThat(toldOfTwo()).containsExactly("2 lets go", "3 lets go");
     answers.add(TransactionStatus.COMMITTED);
     assertThat(toldOfTwo()).containsExactly("2 commits", "3 commits");
+  }
+
+  @Test
+  void finished_transactions_are_forgotten_in_one_entry(@TempDir Path directory) throws Exception {
+    try (LocalGroup local = new LocalGroup(directory)) {
+      for (int number = 1; number <= 20; number++) {
+        Decision.Builder decision =
+            Decision.newBuilder().setId(ID.toBuilder().setNumber(number)).addParticipants(2);
+        local.apply(
+            LogEntry.newBuilder()
+                .setMutation(
+                    Mutation.newBuilder()
+                        .setFileSystem(LocalGroup.FILE_SYSTEM)
+                        .setDecision(decision)));
+      }
+      long index = local.group().raft().position().lastIndex();
+      finisher.resume(local.group());
+      finisher.resume(local.group());
+      assertThat(told).hasSize(20);
+
+      finisher.forget(local.group(), local.leadership());
+      finisher.forget(local.group(), local.leadership());
+      local.apply(LogEntry.newBuilder().setForget(ForgetTransactions.getDefaultInstance()));
+      assertThat(local.group().rows().scan(RowKeys.decisions(), null, 1)).isEmpty();
+      assertThat(local.group().raft().position().lastIndex()).isEqualTo(index + 2);
+    }
   }
 
   @Test

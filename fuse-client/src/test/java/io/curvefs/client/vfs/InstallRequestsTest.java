@@ -1,0 +1,178 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.OnLocalMount.CALLER;
+import static io.curvefs.client.vfs.OnLocalMount.name;
+import static io.curvefs.client.vfs.OnLocalMount.refusal;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * The metaserver reads of programs that build a tree. Each count is taken on new directories until
+ * it holds, because a mount that is new or starved has no lease.
+ */
+@Timeout(180)
+class InstallRequestsTest {
+  private static final Duration SECOND = Duration.ofSeconds(1);
+  private static final MetaOptions DEFAULTS =
+      new MetaOptions(
+          SECOND, SECOND, Duration.ZERO, Duration.ZERO, Duration.ofMinutes(1), 100_000, true, null);
+  private static final InodeId ROOT = InodeId.ROOT;
+
+  private static LocalCluster cluster;
+  private static LocalMount mount;
+  private static LocalMount other;
+  private static int names;
+
+  @BeforeAll
+  static void start(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 2);
+    cluster.createFileSystem("fs");
+    mount = new LocalMount(cluster, "fs", DEFAULTS, MountState.inMemory());
+    other = new LocalMount(cluster, "fs", DEFAULTS, MountState.inMemory());
+  }
+
+  @AfterAll
+  static void stop() throws IOException {
+    mount.close();
+    other.close();
+    cluster.close();
+  }
+
+  private static double reads(LocalMount of) {
+    return of.requests("LOOKUP") + of.requests("LIST_DIRECTORY");
+  }
+
+  private static void assertMissing(LocalMount in, InodeId parent, ByteString entry) {
+    assertThat(refusal(() -> in.vfs.paths().lookup(parent, entry))).isEqualTo(ErrorCode.ENOENT);
+  }
+
+  /** Returns an unused name, after the lookup that the kernel sends before it creates one. */
+  private static ByteString newName(InodeId parent) {
+    ByteString entry = name("n" + ++names);
+    assertMissing(mount, parent, entry);
+    return entry;
+  }
+
+  private static InodeId make(InodeId parent, FileType type) throws IOException {
+    return mount.vfs.entries().make(CALLER, parent, newName(parent), type, 0755, 0).id();
+  }
+
+  private static ByteString directoryInAnotherGroup(InodeId parent) throws IOException {
+    while (true) {
+      ByteString entry = newName(parent);
+      InodeId made =
+          mount.vfs.entries().make(CALLER, parent, entry, FileType.DIRECTORY, 0755, 0).id();
+      if (!mount.meta.groupOf(made).equals(mount.meta.groupOf(parent))) {
+        return entry;
+      }
+    }
+  }
+
+  @Test
+  void filling_a_new_directory_takes_one_read() throws Exception {
+    WritebackFixture.awaitThat(
+        "a directory with one read",
+        () -> {
+          InodeId directory = make(ROOT, FileType.DIRECTORY);
+          double before = reads(mount);
+          for (int i = 0; i < 5; i++) {
+            make(directory, FileType.REGULAR);
+          }
+          return reads(mount) - before == 1;
+        });
+  }
+
+  @Test
+  void a_directory_that_was_listed_without_a_lease_is_listed_again_with_one() throws Exception {
+    Duration hour = Duration.ofHours(1);
+    MetaOptions longTimeouts =
+        new MetaOptions(
+            hour, hour, Duration.ZERO, Duration.ZERO, Duration.ofMinutes(1), 100_000, true, null);
+    try (LocalMount reader = new LocalMount(cluster, "fs", longTimeouts, MountState.inMemory())) {
+      InodeId directory = make(ROOT, FileType.DIRECTORY);
+      make(directory, FileType.REGULAR); // starts a cooldown
+      WritebackFixture.awaitThat(
+          "a missing name without a read",
+          () -> {
+            double before = reads(reader);
+            assertMissing(reader, directory, name("n" + ++names));
+            return reads(reader) == before;
+          });
+    }
+  }
+
+  @Test
+  void a_directory_stays_cached_through_own_changes_across_groups() throws Exception {
+    InodeId file = make(ROOT, FileType.REGULAR);
+    WritebackFixture.awaitThat(
+        "a mkdir, rmdir, link and unlink without a read",
+        () -> {
+          InodeId directory = mount.namespace.child(ROOT, directoryInAnotherGroup(ROOT));
+          for (int i = 0; i < 3; i++) {
+            make(directory, FileType.REGULAR);
+          }
+          double before = reads(mount);
+          ByteString subdirectory = directoryInAnotherGroup(directory);
+          mount.vfs.entries().removeDirectory(directory, subdirectory);
+          assertMissing(mount, directory, subdirectory);
+          ByteString link = newName(directory);
+          mount.vfs.entries().link(file, directory, link);
+          assertThat(mount.vfs.paths().lookup(directory, link).nlink()).isEqualTo(2);
+          mount.vfs.entries().unlink(directory, link);
+          assertMissing(mount, directory, link);
+          boolean stayedCached = reads(mount) == before;
+
+          other.vfs.entries().link(file, directory, link);
+          assertThat(mount.namespace.child(directory, link)).isEqualTo(file);
+          mount.vfs.entries().unlink(directory, link);
+          assertMissing(other, directory, link);
+          return stayedCached;
+        });
+  }
+
+  @Test
+  void another_host_caches_a_directory_right_after_an_uncontended_mkdir_and_symlink()
+      throws Exception {
+    WritebackFixture.awaitThat(
+        "a link with one read",
+        () -> {
+          InodeId directory = mount.namespace.child(ROOT, directoryInAnotherGroup(ROOT));
+          for (int i = 0; i < 5; i++) {
+            make(directory, FileType.DIRECTORY);
+          }
+          ByteString link = newName(directory);
+          mount.vfs.entries().symlink(CALLER, directory, link, name("old"));
+          boolean wasCached = readsOfTenLookups(directory, link) == 1;
+
+          // The first symlink needs a recall, and the second comes during the cooldown.
+          ByteString later = newName(directory);
+          mount.vfs.entries().symlink(CALLER, directory, newName(directory), name("first"));
+          mount.vfs.entries().symlink(CALLER, directory, later, name("second"));
+          return readsOfTenLookups(directory, later) >= 10 && wasCached;
+        });
+  }
+
+  private static double readsOfTenLookups(InodeId directory, ByteString entry) throws IOException {
+    double before = reads(other);
+    for (int i = 0; i < 10; i++) {
+      other.vfs.paths().lookup(directory, entry);
+    }
+    return reads(other) - before;
+  }
+}
