@@ -13,8 +13,10 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -32,7 +34,7 @@ import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Verifies that every object referenced by a file exists in the bucket and is intact. An object
+ * Verifies that every object referenced by a file is in the bucket or inline, and intact. An object
  * counts as damaged only if its file references it both before and after the bucket reported the
  * problem, so concurrent writes, deletions and compactions cause no false alarms. Not thread-safe;
  * single use.
@@ -292,7 +294,14 @@ public final class ObjectIntegrityCheck {
     owners.finish();
   }
 
+  /** Asks the file's group before the bucket, because an inline block moves in that direction. */
   private RecheckResult recheck(SuspectObject suspect) throws IOException {
+    InlineBlock inline = reads.inlineBlock(suspect.file, suspect.object).orElse(null);
+    if (inline != null) {
+      int size = inline.getData().size();
+      boolean isIntact = size == suspect.object.blockLength() && InlineBlocks.isIntact(inline);
+      return new RecheckResult(suspect, isIntact ? null : DamageKind.CORRUPT, size);
+    }
     Optional<ObjectListPage.ListedObject> found = BucketBatchLister.stat(store, suspect.object);
     if (found.isEmpty()) {
       return new RecheckResult(suspect, DamageKind.MISSING, 0);

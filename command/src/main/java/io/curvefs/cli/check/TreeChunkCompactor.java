@@ -5,6 +5,7 @@ import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.ParallelTreeLister;
 import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -283,6 +284,9 @@ public final class TreeChunkCompactor {
     List<Extent> written = List.of();
     try {
       if (expected.copiedBytes > 0) {
+        if (visible.stream().anyMatch(InlineBlockDrain::mayBeInline)) {
+          reads.awaitUploads(new InodeId(replace.getInode()));
+        }
         SliceId slice = SliceId.of(session, 1 + counter.getAndIncrement() % COUNTER_MAX);
         written = SliceCopier.remap(visible, slice);
         copy(visible, slice);

@@ -3,6 +3,8 @@ package io.curvefs.cli.dump;
 import io.curvefs.cli.backup.AtomicFileReplacement;
 import io.curvefs.cli.backup.MetadataSnapshot;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.cli.inspect.SessionlessFileSystemReader;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.CompressionFormat;
@@ -145,6 +147,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
       snapshotHeader = cut.header();
       held = cut.writePause();
+      // A dump has no file data, so the snapshot's inline blocks must reach the bucket.
+      new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)).awaitUploads();
       AtomicLong read = new AtomicLong();
       cut.read(
           rows.prefixes(),
@@ -184,6 +188,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
                 store.getVirtualHost(),
                 store.getOptions()),
         fileSystem.getTrashSeconds(),
+        fileSystem.getSmallWrites().getEnabled(),
         rows.nextSession(),
         parked == null ? null : parked.token(),
         fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());

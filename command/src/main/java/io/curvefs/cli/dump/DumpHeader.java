@@ -23,6 +23,7 @@ public record DumpHeader(
     Timestamp time,
     @Nullable DumpedBucket bucket,
     int trashSeconds,
+    boolean smallWrites,
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {

@@ -67,6 +67,7 @@ final class DumpLineParser {
         time("time"),
         json.has("bucket") ? bucket() : null,
         (int) number("trash_seconds", Integer.MAX_VALUE),
+        json.has("small_writes") && flag("small_writes"),
         (int) number("next_session", Integer.MAX_VALUE),
         json.has("release") ? matching(json.path("release"), "release", TOKEN) : null,
         json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList());

@@ -49,6 +49,9 @@ public final class DumpWriter {
       addBucket(line, bucket);
     }
     line.raw("trash_seconds", header.trashSeconds()).raw("next_session", header.nextSession());
+    if (header.smallWrites()) {
+      line.raw("small_writes", true);
+    }
     if (header.release() != null) {
       line.text("release", header.release());
     }

@@ -336,6 +336,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                     .setObjectStore(store)
                     .setCacheCluster(cacheCluster)
                     .setSliceSecondsMin(SliceIdReuseGuard.sliceSecondsMin(dump.objects()))
+                    .setSmallWrites(dump.header().smallWrites())
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire
     try (ShutdownCloser session = new ShutdownCloser()) {

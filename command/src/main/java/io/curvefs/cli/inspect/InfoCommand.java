@@ -190,7 +190,7 @@ public final class InfoCommand extends PathArgumentCommand {
         "bucket",
         FileSystemStatusReport.bucket(reads.fileSystem())
             + (stored == null
-                ? ": MISSING from the bucket"
+                ? (owners.isInline() ? ": not uploaded yet" : ": MISSING from the bucket")
                 : ": %d bytes, written %s".formatted(stored.bytes(), stored.modified())));
     writer.ifPresent(
         session -> InodeReport.printLine("written by", TerminalEscaper.escape(writer(session))));
@@ -241,6 +241,7 @@ public final class InfoCommand extends PathArgumentCommand {
       described.put("written_by", writer(writer));
     }
     return described
+        .with("inline", owners.isInline())
         .with("queued", owners.isQueued())
         .with(
             "files",

@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -23,11 +24,13 @@ import org.jspecify.annotations.Nullable;
  *     hide the object
  * @param isQueued whether the metaservers are about to delete it, or a compaction is about to use
  *     it
+ * @param isInline whether the metaservers hold its data until they have uploaded it
  */
 public record ObjectReferences(
     ObjectListPage.@Nullable ListedObject stored,
     Map<Long, List<FileObjectRange>> files,
-    boolean isQueued) {
+    boolean isQueued,
+    boolean isInline) {
   /** Finds the references by scanning all chunks of the file system. */
   public static ObjectReferences of(
       UncachedMetadataReader reads,
@@ -35,7 +38,7 @@ public record ObjectReferences(
       DataObjectKey object,
       TaskProgressListener progress)
       throws IOException {
-    ObjectListPage.ListedObject stored = BucketBatchLister.stat(store, object).orElse(null);
+
     ReferencedObjectSet garbage = new ReferencedObjectSet();
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true).setSlice(object.sliceId()),
@@ -58,7 +61,12 @@ public record ObjectReferences(
             }
           }
         });
-    return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object));
+    // An inline block is never shared, and is dropped only after its upload.
+    boolean isInline =
+        files.size() == 1
+            && reads.inlineBlock(new InodeId(files.keySet().iterator().next()), object).isPresent();
+    ObjectListPage.ListedObject stored = BucketBatchLister.stat(store, object).orElse(null);
+    return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object), isInline);
   }
 
   private static boolean has(ReferencedObjectSet objects, DataObjectKey object) {

@@ -2,10 +2,13 @@ package io.curvefs.cli.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
+import io.curvefs.client.meta.InlineBlockDrain;
+import io.curvefs.client.meta.RpcFutures;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.SourceBuckets;
@@ -14,9 +17,11 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.GetInlineBlock;
 import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.ReadReply;
@@ -24,6 +29,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -31,6 +37,7 @@ import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -249,6 +256,44 @@ public final class UncachedMetadataReader {
       }
       return List.of();
     }
+  }
+
+  /** Returns a file's block if it is still inline. Otherwise it is uploaded or unreferenced. */
+  public Optional<InlineBlock> inlineBlock(InodeId file, DataObjectKey object) throws IOException {
+    if (object.blockIndex() > 0 || object.blockLength() > InlineBlocks.COMMIT_BYTES_MAX) {
+      return Optional.empty();
+    }
+    GetInlineBlock.Builder get =
+        GetInlineBlock.newBuilder().setInode(file.value()).setSlice(object.sliceId());
+    try {
+      ReadReply reply =
+          RpcFutures.await(
+              reader.read(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
+      return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.BAD_REQUEST) {
+        throw e;
+      }
+      return Optional.empty(); // an older metaserver has no inline blocks
+    }
+  }
+
+  /** Waits until the current inline blocks of the file system are uploaded. */
+  public void awaitUploads() throws IOException {
+    if (reader.latestRouting().getFileSystem().hasSmallWrites()) {
+      for (int group : groups()) {
+        awaitUploads(group, List.of());
+      }
+    }
+  }
+
+  /** Waits until the current inline blocks of a file are uploaded. */
+  public void awaitUploads(InodeId file) throws IOException {
+    awaitUploads(groupOf(file), List.of(file.value()));
+  }
+
+  private void awaitUploads(int group, List<Long> inodes) throws IOException {
+    new InlineBlockDrain(request -> RpcFutures.await(reader.read(group, request)), inodes).await();
   }
 
   /** Visits a file's chunks in order, skipping holes. */

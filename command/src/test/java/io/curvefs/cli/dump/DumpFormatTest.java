@@ -71,6 +71,7 @@ class DumpFormatTest {
           TIME,
           new DumpHeader.DumpedBucket("data", "http://s3:9000", "us-east-1", false),
           86_400,
+          false,
           77,
           "00112233aabbccdd",
           List.of());
@@ -142,7 +143,7 @@ class DumpFormatTest {
         new DumpHeader.DumpedBucket("data", "", "us-east-1", false, options);
     DumpHeader header =
         new DumpHeader(
-            "train", HEADER.uuid(), HEADER.cluster(), TIME, bucket, 0, 77, null, List.of());
+            "train", HEADER.uuid(), HEADER.cluster(), TIME, bucket, 0, false, 77, null, List.of());
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -169,6 +170,7 @@ class DumpFormatTest {
             TIME,
             HEADER.bucket(),
             0,
+            false,
             77,
             null,
             List.of(source));

@@ -181,7 +181,16 @@ class DumpSnapshotRowStoreTest {
           new DumpWriter(
               bytes,
               new DumpHeader(
-                  "a", uuid, uuid, Timestamp.getDefaultInstance(), null, 0, 0, null, List.of()));
+                  "a",
+                  uuid,
+                  uuid,
+                  Timestamp.getDefaultInstance(),
+                  null,
+                  0,
+                  false,
+                  0,
+                  null,
+                  List.of()));
       new TreeDumper(cut.resolveTransactions(), writer, TerminalProgressBar.NONE).write();
       writer.end();
     }

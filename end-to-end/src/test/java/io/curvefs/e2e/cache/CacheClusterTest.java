@@ -67,7 +67,7 @@ class CacheClusterTest {
   @BeforeAll
   static void mount() {
     cluster = SharedCluster.get();
-    fileSystem = SharedCluster.newFileSystemWithoutSmallWrites();
+    fileSystem = SharedCluster.newFileSystem();
     writer = cluster.unmounted(fileSystem, "memcached_populate=all");
     reader = cluster.unmounted(fileSystem, "cache_size=0");
     without = cluster.unmounted(fileSystem, "nomemcached");
@@ -137,6 +137,7 @@ class CacheClusterTest {
       write(mount, directory + "small-" + i, (4 << 10) + random.nextInt(196 << 10), random);
     }
     write(mount, directory + "large", LARGE, random);
+    mount.awaitUploads();
   }
 
   private void write(Mount mount, String name, int bytes, Random random) throws IOException {

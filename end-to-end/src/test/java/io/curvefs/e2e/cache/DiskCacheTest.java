@@ -27,7 +27,7 @@ class DiskCacheTest {
   void what_one_mount_reads_or_writes_all_take_from_the_cache_directories_that_they_share()
       throws Exception {
     Cluster cluster = SharedCluster.get();
-    String fileSystem = SharedCluster.newFileSystemWithoutSmallWrites();
+    String fileSystem = SharedCluster.newFileSystem();
     Path first = cluster.directory().resolve("shared-1");
     Path second = cluster.directory().resolve("shared-2");
     String shared = "cache_dir=" + first + ":" + second;

@@ -65,7 +65,7 @@ class SsdCacheTest {
       servers.add(Memcached.start("-m", Integer.toString(MEMORY_MIB), "-o", extstore));
     }
     cluster = SharedCluster.get();
-    fileSystem = SharedCluster.newFileSystemWithoutSmallWrites();
+    fileSystem = SharedCluster.newFileSystem();
     String addresses = String.join(",", servers.stream().map(Memcached::address).toList());
     cluster.cacheCluster("add", "ssd", addresses).ok();
     cluster.cacheCluster("bind", "ssd", "--fs", fileSystem).ok();

@@ -56,7 +56,7 @@ class WarmupTest {
     String cache = "cache_dir=" + cluster.directory().resolve("cache-of-two");
     mount =
         cluster.mount(
-            SharedCluster.newFileSystemWithoutSmallWrites(),
+            SharedCluster.newFileSystem(),
             cache,
             "attr_timeout=3600",
             "entry_timeout=3600",
@@ -84,6 +84,7 @@ class WarmupTest {
   private static Path filled(String name, String script) throws IOException {
     Path directory = Files.createDirectory(mount.path(name));
     Shell.bash(directory, script);
+    mount.awaitUploads();
     mount.dropCaches();
     return directory;
   }
@@ -436,6 +437,7 @@ class WarmupTest {
           random(30, 64)
               + "for i in 0 1 2; do head -c 4M /dev/urandom"
               + " | dd of=large bs=4M seek=$((16 * i)) iflag=fullblock conv=notrunc status=none; done");
+      first.awaitUploads();
       String checksums = Shell.bash(first.root(), CHECKSUMS);
       warmup("evict", first.root(), "--storage", "both").ok();
       first.dropCaches();

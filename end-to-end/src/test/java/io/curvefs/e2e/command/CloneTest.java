@@ -82,8 +82,10 @@ class CloneTest {
 
   /** The objects that a script has made. */
   private static Set<Path> made(String script) {
+    one.awaitUploads();
     Set<Path> before = objects();
     Shell.bash(one.root(), script);
+    one.awaitUploads();
     Set<Path> made = new HashSet<>(objects());
     made.removeAll(before);
     assertThat(made).isNotEmpty();
@@ -161,7 +163,7 @@ class CloneTest {
         .hasSizeGreaterThan(3);
 
     // Objects of their own show when the garbage of each of the others has been looked at.
-    Set<Path> own = made("for i in $(seq 0 11); do seq 20000 >> last/$i/f; done");
+    Set<Path> own = made("for i in $(seq 0 11); do echo $i >> last/$i/f; done");
     Shell.bash(one.path("last"), ": > 0/f; truncate -s 0 1/f; rm -r $(seq 2 11)");
     awaitGone(own);
     assertThat(objects()).containsAll(shared);

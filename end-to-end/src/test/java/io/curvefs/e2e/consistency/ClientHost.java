@@ -2,11 +2,14 @@ package io.curvefs.e2e.consistency;
 
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.KubeNode;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.CurvefsHome;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -98,6 +101,17 @@ final class ClientHost implements Node {
   /** Returns once the mount has answered a request. */
   void awaitServing() {
     Shell.run("timeout", TIMEOUT.toSeconds(), "getfattr", "-n", "curvefs.pid", mountPoint).ok();
+  }
+
+  boolean hasSentSmallWrites() {
+    try {
+      return MountControlClient.containing(mountPoint)
+              .statistics()
+              .getOrDefault("curvefs.small.writes", 0.0)
+          > 0;
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   /** Unmounts, and waits until the mount has uploaded everything and exited. */

@@ -33,8 +33,9 @@ class OutageTest {
       run.client(JOB).work(ROLES);
       run.awaitProgress(Map.of("read", 5, "sync", 5));
 
-      outage(run, METASERVERS);
-      outage(run, List.of(STORE));
+      outage(run, METASERVERS, ROLES);
+      // Small writes continue whenever the metaservers can reach the store.
+      outage(run, List.of(STORE), List.of("dataset-reader", "checkpointer"));
 
       assertThat(tryLock(run.client(OTHER))).as("the job holds its lock").isEqualTo(LOCK_IS_HELD);
       run.workers().stop();
@@ -52,7 +53,8 @@ class OutageTest {
    * The servers are down for the first half, so connections are refused. For the second half they
    * run but the job's packets are dropped, so metaservers expire its session.
    */
-  private static void outage(Run run, List<String> servers) throws InterruptedException {
+  private static void outage(Run run, List<String> servers, List<String> waitingRoles)
+      throws InterruptedException {
     Fault down = Fault.kill(servers);
     Fault unreachable = Fault.partition(List.of(JOB), servers);
     long start = System.nanoTime();
@@ -71,7 +73,7 @@ class OutageTest {
             .filter(one -> one.end() > start && one.succeeded() && one.lasted(OUTAGE.dividedBy(2)))
             .map(Operation::process)
             .toList();
-    assertThat(ROLES)
+    assertThat(waitingRoles)
         .as("each role waited for %s, then succeeded", servers)
         .allMatch(role -> waited.stream().anyMatch(process -> process.contains(role)));
   }

@@ -73,6 +73,12 @@ final class Workload {
     run.hosts().forEach(host -> run.client(host).work(treeRoles));
     run.hosts().forEach(host -> run.client(host).work(PATH_ROLES));
     run.awaitProgress(Map.of());
+    if (Storage.CHOSEN == Storage.BUCKET) {
+      run.awaitNone(
+          "hosts without small writes",
+          history ->
+              run.hosts().stream().filter(host -> !run.client(host).hasSentSmallWrites()).toList());
+    }
     for (Schedule.Step step : steps) {
       Thread.sleep(MILLIS_BETWEEN_STEPS);
       step.faults().forEach(run::inject);
@@ -83,5 +89,8 @@ final class Workload {
     run.awaitNone("replaced paths not exercised", ReplacedPathCheck::missingCases);
     run.workers().stop();
     run.audit(ClientHost::kill);
+    if (Storage.CHOSEN == Storage.BUCKET) {
+      run.fsck(List.of());
+    }
   }
 }

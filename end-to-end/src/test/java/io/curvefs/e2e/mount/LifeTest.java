@@ -41,7 +41,7 @@ class LifeTest {
   @BeforeAll
   static void start() {
     cluster = SharedCluster.get();
-    mount = cluster.mount(SharedCluster.newFileSystemWithoutSmallWrites());
+    mount = cluster.mount(SharedCluster.newFileSystem());
   }
 
   @AfterAll
@@ -77,6 +77,7 @@ class LifeTest {
   @OnBuckets("it counts objects, and nothing is compacted; VolumeTest counts blocks")
   void objects_that_are_deleted_truncated_overwritten_or_compacted_go() throws IOException {
     String fileSystem = mount.fileSystem();
+    mount.awaitUploads();
     int before = cluster.objects(fileSystem).size();
     for (int i = 0; i < 6; i++) {
       Files.write(mount.path("f" + i), new byte[5 << 20]);

@@ -31,7 +31,7 @@ class ExamplesTest {
 
   @BeforeAll
   static void mount() {
-    mount = SharedCluster.get().mount(SharedCluster.newFileSystemWithoutSmallWrites());
+    mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
   }
 
   @AfterAll
@@ -45,6 +45,7 @@ class ExamplesTest {
     Path original = local.resolve("images");
     run("make_dataset.py", original, "--classes", 3, "--images", 20);
     Shell.run("cp", "-r", original, images).ok();
+    mount.awaitUploads();
     mount.dropCaches();
     double gets = mount.distinctGets();
 

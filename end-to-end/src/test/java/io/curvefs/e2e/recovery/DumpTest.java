@@ -132,6 +132,7 @@ class DumpTest {
         [[ $(tail -1 again) = *$(head -n -1 again | sha256sum | cut -c-64)* ]]
         """);
     assertThat(Files.readString(directory.resolve("again")))
+        .contains("\"small_writes\":true")
         .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 
     // The garbage of 'own' is made last, and in the raft group that has that of 'original'.

@@ -107,6 +107,18 @@ public final class BatchClient {
     }
   }
 
+  /** Returns a drain of the files' inline blocks for each of their Raft groups. */
+  public List<InlineBlockDrain> drains(Collection<InodeId> files) throws ErrorCodeException {
+    List<InlineBlockDrain> drains = new ArrayList<>();
+    meta.reads()
+        .byGroup(files)
+        .forEach(
+            (group, ids) ->
+                drains.add(
+                    new InlineBlockDrain(request -> meta.reads().read(group, request, 0), ids)));
+    return drains;
+  }
+
   /** Sends a batch once its group has few enough in flight. Each wait ends with a request. */
   @CanIgnoreReturnValue
   MutationSender.MutationResult send(InodeId where, MutateRequest.Builder request)

@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -104,6 +105,7 @@ final class CloneBatch {
       for (int attempt = 0; attempt < ATTEMPTS_MAX && !pending.isEmpty(); attempt++) {
         job.checkCancelled();
         List<PlannedCopy> copies = plan(pending);
+        awaitUploads(copies);
         share(copies);
         pending = verify(create(keepEarlierCopies(copies), attributes));
       }
@@ -167,6 +169,23 @@ final class CloneBatch {
       entry.claim = hardLinks.claim(source);
     }
     return entry.claim != null && !entry.claim.isFirst();
+  }
+
+  /** An inline block can be read only through its own inode, so it must not be shared. */
+  private void awaitUploads(List<PlannedCopy> copies) throws IOException {
+    List<InodeId> sources = new ArrayList<>();
+    for (PlannedCopy copy : copies) {
+      InodeContents source = copy.template.source();
+      if (source.getChunksOmitted()
+          || !InlineBlockDrain.candidates(source.getChunksList()).isEmpty()) {
+        sources.add(copy.entry.source);
+      }
+    }
+    for (InlineBlockDrain drain : batches.drains(sources)) {
+      while (!drain.awaitRound()) {
+        job.checkCancelled();
+      }
+    }
   }
 
   private void share(List<PlannedCopy> copies) throws ErrorCodeException {

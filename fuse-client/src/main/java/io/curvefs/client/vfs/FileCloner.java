@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -14,10 +15,12 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
@@ -28,6 +31,9 @@ import java.util.List;
 public final class FileCloner {
   /** The limit for one call: 1 GiB. */
   private static final int CHUNKS_MAX = 16;
+
+  /** How often a clone waits for the source's inline blocks before the data is copied instead. */
+  private static final int DRAIN_ROUNDS_MAX = 10;
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
@@ -111,6 +117,10 @@ public final class FileCloner {
 
   private ReadReply sharedChunks(InodeId original, int first) throws ErrorCodeException {
     ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
+    Set<Long> smallSlices = InlineBlockDrain.candidates(chunks.getChunksList());
+    if (!smallSlices.isEmpty()) {
+      requireUploaded(original, chunks);
+    }
     List<Integer> own = unshared(chunks);
     if (own.isEmpty()) {
       return chunks;
@@ -118,7 +128,25 @@ public final class FileCloner {
     namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
     chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
     require(unshared(chunks).isEmpty());
+    if (!smallSlices.containsAll(InlineBlockDrain.candidates(chunks.getChunksList()))) {
+      requireUploaded(original, chunks);
+    }
     return chunks;
+  }
+
+  /**
+   * An inline block can be read only through its own inode, so it must not be shared. Copying a
+   * file that fits in a commit is faster than waiting for its upload.
+   */
+  private void requireUploaded(InodeId original, ReadReply chunks) throws ErrorCodeException {
+    InlineBlockDrain drain = namespace.batches().drains(List.of(original)).get(0);
+    if (chunks.getInodes(0).getLength() <= InlineBlocks.COMMIT_BYTES_MAX) {
+      require(drain.isComplete());
+      return;
+    }
+    for (int round = 1; !drain.awaitRound(); round++) {
+      require(round < DRAIN_ROUNDS_MAX);
+    }
   }
 
   private static List<Integer> unshared(ReadReply chunks) {

@@ -214,7 +214,7 @@ class CloneJobTest {
   }
 
   @Test
-  void a_page_of_files_costs_five_requests_and_two_raft_entries_and_then_four_and_one()
+  void a_page_of_files_costs_six_requests_and_two_raft_entries_and_then_five_and_one()
       throws IOException {
     fill(source, 4 * PAGE);
     double entries = cluster.counted("curvefs.raft.entries", "kind", "MUTATION");
@@ -223,6 +223,7 @@ class CloneJobTest {
 
     assertThat(mount.requests("LIST_DIRECTORY")).isEqualTo(4);
     assertThat(mount.requests("GET_CONTENTS")).isEqualTo(1 + 2 * 4);
+    assertThat(mount.requests("DRAIN_INLINE_BLOCKS")).isEqualTo(4);
     assertThat(mount.requests("SHARE_FILES")).isEqualTo(4);
     assertThat(mount.requests("CREATE_BATCH")).isEqualTo(4 + 1);
     // The top directory: its creation, its marker's two changes, and its attributes.
