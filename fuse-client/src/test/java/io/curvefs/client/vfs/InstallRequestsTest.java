@@ -107,6 +107,7 @@ class InstallRequestsTest {
     try (LocalMount reader = new LocalMount(cluster, "fs", longTimeouts, MountState.inMemory())) {
       InodeId directory = make(ROOT, FileType.DIRECTORY);
       make(directory, FileType.REGULAR); // starts a cooldown
+      reader.namespace.list(directory, ByteString.EMPTY, reader.namespace.beginListing());
       WritebackFixture.awaitThat(
           "a missing name without a read",
           () -> {
