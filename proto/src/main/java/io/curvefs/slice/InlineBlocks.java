@@ -2,6 +2,7 @@ package io.curvefs.slice;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.InlineBlock;
+import java.util.List;
 import java.util.zip.CRC32C;
 
 /** The limits and the checksum of blocks that are sent in their commit. */
@@ -22,6 +23,11 @@ public final class InlineBlocks {
   /** Returns whether the block's data matches its checksum. */
   public static boolean isIntact(InlineBlock block) {
     return checksum(block.getData()) == block.getCrc32C();
+  }
+
+  /** Returns the total size of the blocks' data. */
+  public static long bytes(List<InlineBlock> blocks) {
+    return blocks.stream().mapToLong(block -> block.getData().size()).sum();
   }
 
   private static int checksum(ByteString data) {

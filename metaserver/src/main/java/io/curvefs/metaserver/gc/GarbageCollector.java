@@ -2,6 +2,7 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.SharedSliceIndex;
@@ -92,6 +93,11 @@ final class GarbageCollector {
         budget -= step.cost;
         steps.add(step);
       }
+    }
+    InlineUploadQueue uploads =
+        steps.isEmpty() ? null : leadership.uploads().current(fileSystem.getId());
+    if (uploads != null) {
+      steps.removeIf(step -> !uploads.cancel(RowKeys.inodeOf(step.row.key()), step.objects));
     }
     if (!excludeReferenced(fileSystem, steps)) {
       steps.removeIf(GarbageBatch::areShared);

@@ -50,6 +50,7 @@ public final class LeaderState {
   private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
 
   private final FreeBlockAllocator space;
+  private final InlineUploadQueues uploads;
   private final BlockDiscardDispatcher discards = new BlockDiscardDispatcher(System::nanoTime);
   private final AtomicLong transactionNumbers = new AtomicLong();
 
@@ -90,6 +91,7 @@ public final class LeaderState {
                         delay.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)
                     .execute(task));
     this.space = new FreeBlockAllocator(rows);
+    this.uploads = new InlineUploadQueues(rows);
     List<SessionId> sessions =
         rows.scan(RowKeys.sessions(), null, SESSIONS_MAX).stream()
             .map(row -> RowKeys.numberOf(row.key()))
@@ -208,6 +210,10 @@ public final class LeaderState {
   /** Blocks whose quarantine has expired and that are being discarded. */
   public BlockDiscardDispatcher discards() {
     return discards;
+  }
+
+  public InlineUploadQueues uploads() {
+    return uploads;
   }
 
   public CompactionBacklog compactions() {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.node;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.group.InlineUploadQueues;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
@@ -86,7 +87,8 @@ public final class ServerMetrics implements AutoCloseable {
       leasePolls.increment();
       return;
     }
-    if (request instanceof ReadRequest read && read.getGetLocks().hasWanted()) {
+    if (request instanceof ReadRequest read
+        && (read.getGetLocks().hasWanted() || read.hasDrainInlineBlocks())) {
       return;
     }
     requests
@@ -175,6 +177,9 @@ public final class ServerMetrics implements AutoCloseable {
           LeaderState leadership = group.leadership();
           return leadership == null ? 0 : leadership.compactions().size();
         });
+    backlog("curvefs.inline.backlog.bytes", group, InlineUploadQueues::bytes);
+    backlog("curvefs.inline.backlog.blocks", group, InlineUploadQueues::blocks);
+    backlog("curvefs.inline.backlog.age.seconds", group, InlineUploadQueues::ageSeconds);
     space("total", group, HeldBlockGroupRow::usableBlocks);
     space("used", group, HeldBlockGroupRow::fileBlocks);
     space("reserved", group, HeldBlockGroupRow::sessionBlocks);
@@ -191,6 +196,17 @@ public final class ServerMetrics implements AutoCloseable {
     counter("curvefs.group.recall.waits", group, of -> of.recalls().waits());
     counter("curvefs.group.recall.wait.seconds", group, of -> of.recalls().waitSeconds());
     counter("curvefs.group.recall.timeouts", group, of -> of.recalls().timeouts());
+  }
+
+  private void backlog(
+      String name, MetadataRaftGroup group, ToLongFunction<InlineUploadQueues> value) {
+    gauge(
+        name,
+        group.id(),
+        () -> {
+          LeaderState leadership = group.leadership();
+          return leadership == null ? 0 : value.applyAsLong(leadership.uploads());
+        });
   }
 
   private void counter(

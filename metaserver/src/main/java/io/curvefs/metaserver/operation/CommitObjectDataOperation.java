@@ -47,6 +47,12 @@ final class CommitObjectDataOperation {
         check(extent);
       }
     }
+    if (commit.getInlineBlocksCount() > 0) {
+      InlineBlockChecks.require(!commit.getShared(), "cannot be shared");
+      InlineBlockChecks.check(
+          commit.getInlineBlocksList(),
+          commit.getChunksList().stream().map(ChunkExtents::getExtentsList).toList());
+    }
     return MutationPlan.of(id, Effect.newBuilder().setCommitExtents(commit));
   }
 

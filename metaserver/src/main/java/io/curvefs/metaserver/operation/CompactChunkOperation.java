@@ -54,6 +54,7 @@ public final class CompactChunkOperation {
       throw new ErrorCodeException(
           ErrorCode.EINVAL, "a compaction must leave data and holes where they are");
     }
+    InlineBlockChecks.check(replace.getInlineBlocksList(), List.of(replace.getAfterList()));
     return MutationPlan.of(id, Effect.newBuilder().setReplaceExtents(replace));
   }
 

@@ -18,6 +18,7 @@ import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.SmallWritesJob;
+import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
@@ -327,6 +328,17 @@ public final class MetaServer implements AutoCloseable {
     closeOnShutdown(scheduler("disk-reserve", 1))
         .scheduleWithFixedDelay(reserve::refresh, 1, 1, TimeUnit.SECONDS);
 
+    ScheduledExecutorService uploadThread = closeOnShutdown(scheduler("inline-upload", 1));
+    InlineBlockUploader uploader =
+        new InlineBlockUploader(
+            hosted::all,
+            map::activeFileSystems,
+            buckets,
+            () -> reserve.free() < DiskReserve.BYTES,
+            maintenanceClock,
+            uploadThread);
+    uploadThread.scheduleWithFixedDelay(
+        uploader::runRound, 0, InlineBlockUploader.ROUND_MILLIS, TimeUnit.MILLISECONDS);
     BackupService backups =
         closeOnShutdown(
             new BackupService(
@@ -344,6 +356,7 @@ public final class MetaServer implements AutoCloseable {
         new RequestDispatcher(
             hosted::find,
             namespace,
+            uploader,
             coordinatorService,
             backups,
             leadershipTransfer,

@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
+import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.node.ServerMetrics;
@@ -51,6 +52,7 @@ import org.jspecify.annotations.Nullable;
 record RequestDispatcher(
     Function<RaftGroupId, @Nullable MetadataRaftGroup> groups,
     NamespaceService namespace,
+    InlineBlockUploader uploader,
     CoordinatorService coordinator,
     BackupService backups,
     LeadershipTransfer handOver,
@@ -77,7 +79,12 @@ record RequestDispatcher(
     return switch (method) {
       case READ -> {
         ReadRequest read = (ReadRequest) request;
-        yield inGroup(read.getTarget(), group -> namespace.read(group, read, deadline));
+        yield inGroup(
+            read.getTarget(),
+            group ->
+                read.hasDrainInlineBlocks()
+                    ? uploader.drain(group, read)
+                    : namespace.read(group, read, deadline));
       }
       case MUTATE -> {
         MutateRequest mutate = (MutateRequest) request;

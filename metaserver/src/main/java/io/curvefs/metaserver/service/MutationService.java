@@ -28,6 +28,7 @@ import io.curvefs.metaserver.transaction.LocalPlanningContext;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
@@ -96,6 +97,7 @@ record MutationService(
     private final RequestId id;
     private final int fileSystem;
     private final SessionId session;
+    private final List<InlineBlock> inline;
 
     /** Completes when the next mutation of the same name may start. */
     private final CompletableFuture<@Nullable Void> finished = new CompletableFuture<>();
@@ -118,6 +120,10 @@ record MutationService(
       this.group = group;
       this.request = request;
       this.deadline = deadline;
+      this.inline =
+          request.hasCompact()
+              ? request.getCompact().getInlineBlocksList()
+              : request.getCommit().getInlineBlocksList();
       this.fileSystem = request.getTarget().getFileSystem();
       this.session = new SessionId(request.getTarget().getSession());
       this.volumes = VolumeSet.of(request.getReserve().getVolumesList());
@@ -149,6 +155,7 @@ record MutationService(
         return CompletableFuture.failedFuture(new NotLeaderException(null));
       }
       MutationPlan plan;
+      long epoch = 0;
       try {
         Outcome answered = ReplyCache.lookUp(group.rows(), id);
         if (answered != null) {
@@ -164,6 +171,10 @@ record MutationService(
         if (plan.needsRenameLock() || !isLocal(plan)) {
           return acrossGroups(leadership);
         }
+        if (!inline.isEmpty()) {
+          epoch = placement.smallWritesEpoch(fileSystem, group.id());
+          leadership.uploads().reserve(id, fileSystem, epoch, inline);
+        }
       } catch (ErrorCodeException e) {
         return reject(leadership, e);
       } catch (CrossGroupReadException e) {
@@ -178,14 +189,17 @@ record MutationService(
           .propose(
               leadership,
               request.getTime(),
-              mutation(leadership, plan),
+              mutation(leadership, plan).setSmallWritesEpoch(epoch),
               ChangedInodes.areInScope(request, effects(plan)) ? session : null,
               request.getLease(),
               deadline)
           .whenComplete(
-              (changed, failure) ->
-                  closeUnlessApplied(
-                      leadership, created, changed == null ? null : changed.outcome()))
+              (changed, failure) -> {
+                if (!inline.isEmpty()) {
+                  leadership.uploads().release(id, failure == null);
+                }
+                closeUnlessApplied(leadership, created, changed == null ? null : changed.outcome());
+              })
           .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()));
     }
 
@@ -271,6 +285,11 @@ record MutationService(
     }
 
     private CompletableFuture<MutateReply> acrossGroups(LeaderState leadership) {
+      if (!inline.isEmpty()) { // a transaction would bypass the budget and the fence
+        return reject(
+            leadership,
+            new ErrorCodeException(ErrorCode.INLINE_DECLINED, "the file is in another group"));
+      }
       return transactions
           .run(group, leadership, request, id, deadline, transactionThreads)
           .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()))

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.FileLockRows;
+import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PagedRowScanner;
@@ -23,7 +24,9 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.GetInlineBlock;
 import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.Open;
@@ -224,6 +227,14 @@ record NamespaceReadService(
                   FileLockRows.of(group.rows(), fileSystem, request.getGetLocks().getInode()))
               .build();
       case GET_QUOTAS -> QuotaRows.read(group.rows(), fileSystem, request.getGetQuotas());
+      case GET_INLINE_BLOCK -> {
+        GetInlineBlock get = request.getGetInlineBlock();
+        InlineBlock block =
+            new InlineBlockRows(group.rows(), fileSystem).block(get.getInode(), get.getSlice());
+        yield block == null
+            ? ReadReply.getDefaultInstance()
+            : ReadReply.newBuilder().setInlineBlock(block).build();
+      }
       case GET_USAGE -> usage(group, fileSystem);
       case LIST_TRASH -> {
         try (RowSnapshot rows = group.raft().freezeRows()) {
@@ -248,7 +259,6 @@ record NamespaceReadService(
           CHECK_SPACE,
           GET_DISCARDS,
           GET_LOST_REPLY,
-          GET_INLINE_BLOCK,
           DRAIN_INLINE_BLOCKS,
           KIND_NOT_SET ->
           throw new ErrorCodeException(

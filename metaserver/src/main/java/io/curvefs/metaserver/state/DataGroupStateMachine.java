@@ -75,6 +75,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
           yield applied();
         }
+        case DROP_INLINE_BLOCKS -> {
+          InlineBlockRows.drop(rows, entry.getDropInlineBlocks(), index);
+          yield applied();
+        }
         case CREATE_PARTITION -> createPartition(entry.getCreatePartition(), entry.getTime(), rows);
         case DROP_FILE_SYSTEM -> drop(entry.getDropFileSystem(), rows);
         case RECLAIM_ORPHANS -> reclaim(entry.getReclaimOrphans(), entry.getTime(), index, rows);

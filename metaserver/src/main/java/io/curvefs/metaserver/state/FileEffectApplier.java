@@ -10,8 +10,10 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Promise;
+import io.curvefs.proto.QueuedUpload;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
@@ -173,6 +175,14 @@ record FileEffectApplier(
             !slices.contains(extent.getSlice()) || !NamespaceRows.containsExtent(before, extent);
         append(extents, extent, isNew);
       }
+      storeInline(
+          commit.getInlineBlocksList(),
+          before,
+          added.getExtentsList(),
+          QueuedUpload.newBuilder()
+              .setInode(inode.getId())
+              .setChunk(added.getIndex())
+              .setMayBeInBucket(commit.getRepeated() || commit.getStagedCount() > 0));
       if (commit.getShared()) {
         chunks.putShared(inode, added.getIndex(), chunk, extents);
       } else {
@@ -191,6 +201,21 @@ record FileEffectApplier(
     Timestamp ctime =
         commit.hasChanged() ? InodeRowUpdater.later(inode.getCtime(), commit.getChanged()) : time;
     inodes.writeResized(inode, lengthBefore, ctime);
+  }
+
+  /** Stores the blocks that are new to a chunk. One that it had is already inline or uploaded. */
+  private void storeInline(
+      List<InlineBlock> inline,
+      List<Extent> before,
+      List<Extent> added,
+      QueuedUpload.Builder upload) {
+    for (InlineBlock block : inline) {
+      long slice = block.getSlice();
+      if (InlineBlockRows.refersTo(added, slice) && !InlineBlockRows.refersTo(before, slice)) {
+        upload.setLogIndex(inodes.logIndex()).setSlice(slice).setLength(block.getData().size());
+        InlineBlockRows.add(rows, fileSystem, upload.build(), block);
+      }
+    }
   }
 
   private static void append(List<Extent> extents, Extent added, boolean isNew) {
@@ -240,6 +265,11 @@ record FileEffectApplier(
             < ImportedExtents.visibleBytes(replace.getBeforeList())) {
       inode.getExtrasBuilder().getImportedBuilder().setMaterialized(true);
     }
+    storeInline(
+        replace.getInlineBlocksList(),
+        chunk.getExtentsList(),
+        replace.getAfterList(),
+        QueuedUpload.newBuilder().setInode(inode.getId()).setChunk(replace.getIndex()));
     chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.

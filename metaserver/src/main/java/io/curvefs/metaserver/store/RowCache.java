@@ -55,7 +55,7 @@ final class RowCache {
    * modified afterwards.
    */
   void add(Object store, byte[] key, byte @Nullable [] value) {
-    if (value == null || value.length <= VALUE_BYTES_MAX) {
+    if ((value == null || value.length <= VALUE_BYTES_MAX) && !RowKeys.isInlineBlock(key)) {
       slots.set(slotOf(store, key), new CachedRow(store, key, value));
     }
   }

@@ -17,6 +17,9 @@ public final class RowKeys {
   private static final byte CHUNK = 0x30;
   private static final byte SHARED_SLICE = 0x31;
   private static final byte LAST_SHARING = 0x32;
+  private static final byte INLINE_BLOCK = 0x33;
+  private static final byte UPLOAD_QUEUE = 0x34;
+  private static final byte UPLOAD_QUEUE_START = 0x35;
   private static final byte XATTR = 0x40;
   private static final byte FILE_LOCKS = 0x41;
   private static final byte PARTITION = 0x50;
@@ -168,7 +171,37 @@ public final class RowKeys {
         table(FILE_LOCKS, fileSystem),
         table(SMALL_WRITES_FENCE, fileSystem),
         table(QUOTA_USE, fileSystem),
-        table(RECOUNT, fileSystem));
+        table(RECOUNT, fileSystem),
+        table(INLINE_BLOCK, fileSystem),
+        table(UPLOAD_QUEUE, fileSystem),
+        table(UPLOAD_QUEUE_START, fileSystem));
+  }
+
+  /** Key of the data of a block that is not uploaded yet. */
+  public static byte[] inlineBlock(int fileSystem, long inode, long slice) {
+    return key(INLINE_BLOCK, fileSystem, inode, 8).putLong(slice).array();
+  }
+
+  static boolean isInlineBlock(byte[] key) {
+    return key.length > 0 && key[0] == INLINE_BLOCK;
+  }
+
+  public static byte[] queuedUpload(int fileSystem, long logIndex, long slice) {
+    return key(UPLOAD_QUEUE, fileSystem, logIndex, 8).putLong(slice).array();
+  }
+
+  /** Prefix of the queued uploads of one file system, the oldest first. */
+  public static byte[] uploadQueue(int fileSystem) {
+    return table(UPLOAD_QUEUE, fileSystem);
+  }
+
+  public static byte[] uploadQueueStart(int fileSystem) {
+    return table(UPLOAD_QUEUE_START, fileSystem);
+  }
+
+  /** Prefix of one row for each file system that has had an inline block in the group. */
+  public static byte[] uploadQueueStarts() {
+    return new byte[] {UPLOAD_QUEUE_START};
   }
 
   /** Key of the row that lists the objects of a slice that a file's shared chunk references. */

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.transaction;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
@@ -60,7 +61,10 @@ public final class ParticipantRequestHandler {
       case FENCE_SMALL_WRITES ->
           propose(group, leadership, entry.setFenceSmallWrites(request.getFenceSmallWrites()));
       case DROP_FILE_SYSTEM ->
-          propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()));
+          propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()))
+              .thenCompose(
+                  reply ->
+                      afterUploads(leadership, request.getDropFileSystem().getFileSystem(), reply));
       case EXPIRE_SESSION -> {
         SessionId session = new SessionId(request.getExpireSession().getSession());
         if (request.getTimedOut()) {
@@ -91,6 +95,15 @@ public final class ParticipantRequestHandler {
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
+  }
+
+  /** Delays a reply so that the coordinator's last sweep of the bucket follows every PUT. */
+  private static CompletableFuture<ParticipateReply> afterUploads(
+      LeaderState leadership, int fileSystem, ParticipateReply reply) {
+    InlineUploadQueue queue = leadership.uploads().current(fileSystem);
+    return queue == null
+        ? CompletableFuture.completedFuture(reply)
+        : queue.uploadsInFlight().thenApply(ended -> reply);
   }
 
   private static boolean isOrphan(MetadataRaftGroup group, SessionOpenInodeTracker.FileKey file) {

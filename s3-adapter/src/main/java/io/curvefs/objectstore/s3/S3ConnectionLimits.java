@@ -40,14 +40,13 @@ public record S3ConnectionLimits(
       new S3ConnectionLimits(
           64, 64, Duration.ofSeconds(5), Duration.ofSeconds(20), Duration.ofSeconds(60));
 
-  /** The defaults, with enough connections to delete quickly on a store without batch deletes. */
+  /**
+   * The defaults, with enough connections to upload small writes, and to delete quickly on a store
+   * without batch deletes.
+   */
   public static final S3ConnectionLimits METASERVER =
       new S3ConnectionLimits(
-          DEFAULTS.concurrentPutsMax,
-          512,
-          DEFAULTS.connectTimeout,
-          DEFAULTS.stallTimeout,
-          DEFAULTS.totalTimeout);
+          256, 512, DEFAULTS.connectTimeout, DEFAULTS.stallTimeout, DEFAULTS.totalTimeout);
 
   public S3ConnectionLimits {
     if (concurrentPutsMax < 1 || concurrentPutsMax > 10_000) {
