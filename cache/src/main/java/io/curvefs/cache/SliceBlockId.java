@@ -9,13 +9,22 @@ import org.jspecify.annotations.Nullable;
  * @param slice id of the slice that the block belongs to, 0 or more
  * @param index position of the block within its slice, 0 or more
  * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
- * @param imported where the {@link CacheMissBlockLoader} finds an imported slice; null for other
- *     slices. Not part of the identity, because a slice id stands for one version of one object.
+ * @param origin where the {@link CacheMissBlockLoader} finds a block that is not in the bucket. Not
+ *     part of the identity, because a slice id stands for one version of one object.
  */
-public record SliceBlockId(long slice, int index, int length, @Nullable ImportedObject imported)
+public record SliceBlockId(long slice, int index, int length, @Nullable Origin origin)
     implements DiskCacheEntryId {
   /** Maximum block size: 4 MiB. */
   public static final int BYTES_MAX = 4 << 20;
+
+  /** A place other than the file system's bucket. */
+  public sealed interface Origin {}
+
+  /** The object of an imported slice. */
+  public record Imported(ImportedObject object) implements Origin {}
+
+  /** The file whose Raft group has a small block until it is uploaded. */
+  public record OfInode(long inode) implements Origin {}
 
   public SliceBlockId {
     if (slice < 0 || index < 0 || length < 1 || length > BYTES_MAX) {
@@ -27,6 +36,11 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Imported
     this(slice, index, length, null);
   }
 
+  /** Returns the object of an imported slice; null for other slices. */
+  public @Nullable ImportedObject imported() {
+    return origin instanceof Imported source ? source.object : null;
+  }
+
   @Override
   public long bytes() {
     return length;
@@ -34,7 +48,7 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Imported
 
   @Override
   public SliceBlockId asKey() {
-    return imported == null ? this : new SliceBlockId(slice, index, length);
+    return origin == null ? this : new SliceBlockId(slice, index, length);
   }
 
   @Override

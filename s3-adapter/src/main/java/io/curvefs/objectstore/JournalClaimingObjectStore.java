@@ -107,6 +107,12 @@ public final class JournalClaimingObjectStore implements ObjectStore {
   }
 
   @Override
+  public boolean tryGet(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    return store.tryGet(key, objectLength, offset, length, into);
+  }
+
+  @Override
   public void delete(Collection<String> keys) throws ObjectStoreException {
     store.delete(keys);
   }

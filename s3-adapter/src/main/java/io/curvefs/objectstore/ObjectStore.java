@@ -77,6 +77,26 @@ public interface ObjectStore extends AutoCloseable {
       throws ObjectStoreException;
 
   /**
+   * Like {@link #get}, for an object that may not have been written yet, which is not an error.
+   *
+   * @return false if the object is missing or access is denied, which is how S3 reports a missing
+   *     key to a caller that may not list the bucket
+   */
+  default boolean tryGet(
+      String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    try {
+      get(key, objectLength, offset, length, into);
+      return true;
+    } catch (ObjectStoreException e) {
+      if (e.mayBeMissing()) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /**
    * Deletes objects; a missing object counts as deleted. Blocks the calling thread. After a
    * failure, any subset may have been deleted, and the call can be retried. The store's timeout
    * applies to each batch of 1,000 keys.

@@ -54,6 +54,11 @@ public final class ObjectStoreException extends IOException {
     return new ObjectStoreException(Kind.REJECTED, "interrupted while " + doing, cause);
   }
 
+  /** Whether a missing object can be the cause; see {@link ObjectStore#tryGet}. */
+  public boolean mayBeMissing() {
+    return kind == Kind.NOT_FOUND || kind == Kind.ACCESS_DENIED;
+  }
+
   public Kind kind() {
     return kind;
   }

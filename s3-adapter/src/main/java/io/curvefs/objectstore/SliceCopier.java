@@ -84,6 +84,14 @@ public final class SliceCopier {
       return null;
     }
 
+    /**
+     * Reads a whole block that {@link #find} lacks, or returns false for a plain GET. Called in
+     * parallel.
+     */
+    default boolean tryLoad(long slice, int index, ByteBuffer into) throws IOException {
+      return false;
+    }
+
     /** Offers an object. The buffers are valid only during the call, and must not be modified. */
     default void offer(String key, List<ByteBuffer> content) {}
   }
@@ -194,7 +202,7 @@ public final class SliceCopier {
     private final ObjectCache cache;
     private final Map<Source, ByteBuffer> batch = new HashMap<>();
 
-    private record Source(String key, int length) {}
+    private record Source(String key, long slice, int index, int length) {}
 
     SourceReader(ObjectStore store, String uuid, ObjectCache cache) {
       this.store = store;
@@ -213,7 +221,8 @@ public final class SliceCopier {
 
     private Source source(Extent piece, int index) {
       int length = ChunkLayout.blockLength(piece.getSliceLength(), index);
-      return new Source(ObjectKeys.block(uuid, piece.getSlice(), index, length), length);
+      return new Source(
+          ObjectKeys.block(uuid, piece.getSlice(), index, length), piece.getSlice(), index, length);
     }
 
     private Set<Source> nextBatch(List<Extent> remaining, int firstIndex) {
@@ -243,7 +252,10 @@ public final class SliceCopier {
           batch.put(source, whole);
           gets.add(
               () -> {
-                store.get(source.key, source.length, 0, source.length, List.of(whole.duplicate()));
+                if (!cache.tryLoad(source.slice, source.index, whole.duplicate())) {
+                  store.get(
+                      source.key, source.length, 0, source.length, List.of(whole.duplicate()));
+                }
                 return whole;
               });
         }

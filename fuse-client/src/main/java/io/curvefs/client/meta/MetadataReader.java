@@ -11,6 +11,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.GetInlineBlock;
 import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.GetLocks;
 import io.curvefs.proto.GetXattr;
@@ -22,6 +23,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.slice.InlineBlocks;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -197,6 +199,32 @@ public final class MetadataReader {
         ReadRequest.newBuilder()
             .setGetChunks(
                 GetChunks.newBuilder().setInode(inode.value()).setFirst(first).setCount(count)));
+  }
+
+  /** Returns the data of an inline block; null if it is in the bucket or no longer referenced. */
+  public @Nullable ByteString inlineBlock(InodeId inode, long slice, Duration max)
+      throws ErrorCodeException {
+    ReadRequest.Builder request =
+        ReadRequest.newBuilder()
+            .setGetInlineBlock(GetInlineBlock.newBuilder().setInode(inode.value()).setSlice(slice));
+    ReadReply reply;
+    try {
+      reply = RpcFutures.await(send(routes.groupOf(inode), request, 0, Deadline.in(max)));
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
+        return null; // an older metaserver has no inline blocks
+      }
+      throw e;
+    }
+    if (!reply.hasInlineBlock()) {
+      return null;
+    }
+    if (!InlineBlocks.isIntact(reply.getInlineBlock())) {
+      throw new ErrorCodeException(
+          ErrorCode.EIO,
+          "inline block %x of inode %s has a wrong checksum".formatted(slice, inode));
+    }
+    return reply.getInlineBlock().getData();
   }
 
   /**

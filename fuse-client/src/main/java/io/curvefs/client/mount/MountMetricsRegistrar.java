@@ -9,6 +9,8 @@ import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
+import io.curvefs.client.file.object.BucketBlockLoader;
+import io.curvefs.client.file.object.SmallWritePolicy;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -102,6 +104,14 @@ final class MountMetricsRegistrar {
             TimeUnit.NANOSECONDS)
         .tags("verb", verb.name())
         .register(registry);
+  }
+
+  void register(SmallWritePolicy writes, BucketBlockLoader bucket) {
+    counter("curvefs.small.writes", writes::accepted);
+    counter("curvefs.small.writes.bytes", writes::acceptedBytes);
+    counter("curvefs.small.writes.fallbacks", writes::declined, "cause", "declined");
+    counter("curvefs.small.writes.fallbacks", writes::parallel, "cause", "parallel");
+    counter("curvefs.small.reads", bucket::inlineReads);
   }
 
   void register(BlockCache cache) {

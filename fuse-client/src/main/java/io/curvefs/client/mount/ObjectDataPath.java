@@ -15,6 +15,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
@@ -68,6 +69,7 @@ final class ObjectDataPath implements DataPath {
 
   private final Supplier<FileSystem> fileSystem;
   private final ObjectStore objects;
+  private final BucketBlockLoader bucket;
   private final @Nullable DiskTier disk;
   private final MemcachedTier memcached;
   private final TieredBlockCache cache;
@@ -115,7 +117,7 @@ final class ObjectDataPath implements DataPath {
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
-      CacheMissBlockLoader bucket = ObjectFileIoProvider.source(objects, fileSystem.getUuid());
+      this.bucket = opened(new BucketBlockLoader(namespace, objects, WallClock.SYSTEM));
       CacheMissBlockLoader source =
           store.throttleImports(
               new ImportedBlockLoader(
@@ -150,7 +152,7 @@ final class ObjectDataPath implements DataPath {
           opened(
               new ObjectFileIoProvider(
                   namespace,
-                  objects,
+                  bucket,
                   cache,
                   writeBuffer,
                   WallClock.SYSTEM,
@@ -200,6 +202,7 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public void drop(boolean memoryOnly) throws IOException {
+    bucket.dropWritten();
     if (memoryOnly) {
       cache.dropMemory();
     } else {
@@ -212,6 +215,7 @@ final class ObjectDataPath implements DataPath {
     MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
     statistics.register(objects.metrics());
     statistics.register(cache);
+    statistics.register(data.smallWrites(), bucket);
     statistics.register(memcached);
   }
 

@@ -95,6 +95,13 @@ final class ThrottledObjectStore implements ObjectStore {
     store.get(key, objectLength, offset, length, into);
   }
 
+  @Override
+  public boolean tryGet(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    admitDownload(key, length);
+    return store.tryGet(key, objectLength, offset, length, into);
+  }
+
   /**
    * Returns a loader whose imported blocks, which are in other buckets, share the download limit.
    */

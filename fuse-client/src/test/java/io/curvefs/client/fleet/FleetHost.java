@@ -9,6 +9,7 @@ import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
@@ -55,19 +56,20 @@ final class FleetHost {
     this.session = meta.session();
     NamespaceClient namespace = new NamespaceClient(meta, options);
     PagePool pool = new PagePool(4 * BUFFER_BYTES, new SparseSlabs());
+    BucketBlockLoader bucket = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
     TieredBlockCache cache =
         new TieredBlockCache(
             pool,
             new MemoryTier(pool, BUFFER_BYTES, BUFFER_BYTES, System::nanoTime),
             null,
             null,
-            ObjectFileIoProvider.source(objects, meta.fileSystem().getUuid()),
+            bucket,
             TieredCacheOptions.DEFAULTS);
     KernelCacheTracker kernel = new KernelCacheTracker(options.knownFiles());
     ObjectFileIoProvider data =
         new ObjectFileIoProvider(
             namespace,
-            objects,
+            bucket,
             cache,
             new DirtyMemoryLimiter(pool, BUFFER_BYTES, options.operationMax()),
             WallClock.SYSTEM,

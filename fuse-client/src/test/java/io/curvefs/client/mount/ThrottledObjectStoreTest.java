@@ -45,7 +45,12 @@ class ThrottledObjectStoreTest {
           .load(new SliceBlockId(1, 0, 4 * MIB), 0, 3 * MIB, mib(3));
       store
           .throttleImports((id, offset, length, into) -> {})
-          .load(new SliceBlockId(2, 0, MIB, ImportedObject.getDefaultInstance()), 0, MIB, mib(1));
+          .load(
+              new SliceBlockId(
+                  2, 0, MIB, new SliceBlockId.Imported(ImportedObject.getDefaultInstance())),
+              0,
+              MIB,
+              mib(1));
     }
     assertThat(up).hasValue(2_500_000_000L);
     assertThat(down).hasValue(4_000_000_000L);

@@ -36,6 +36,7 @@ public final class FaultyLink implements AutoCloseable {
   private final RpcServer server;
   private volatile boolean down;
   private volatile boolean releasedServer;
+  private volatile boolean declinesInline;
   private volatile Fault fault = new Fault(request -> false, Loss.REQUEST);
 
   /** What is lost of the request at which the link goes down. */
@@ -82,6 +83,11 @@ public final class FaultyLink implements AutoCloseable {
     releasedServer = true;
   }
 
+  /** From now on commits with inline blocks are declined. */
+  public void declineInlineCommits() {
+    declinesInline = true;
+  }
+
   /** Ends a session, and returns when every group of the file system refuses it. */
   public void expire(SessionId session, FileSystem fileSystem) throws IOException {
     cluster.coordinate(
@@ -117,6 +123,11 @@ public final class FaultyLink implements AutoCloseable {
     }
     if (releasedServer && isNew(request)) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "a request this server does not know");
+    }
+    if (declinesInline
+        && request instanceof MutateRequest change
+        && change.getCommit().getInlineBlocksCount() > 0) {
+      return RpcErrors.failedWith(ErrorCode.INLINE_DECLINED, "declined by the link");
     }
     Fault next = fault;
     if (next.happened.isDone() || !next.at.test(request)) {

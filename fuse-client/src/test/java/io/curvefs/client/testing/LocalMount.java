@@ -1,7 +1,6 @@
 package io.curvefs.client.testing;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
@@ -9,6 +8,7 @@ import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
@@ -56,6 +56,7 @@ public final class LocalMount implements AutoCloseable {
   public final PagePool pool;
   public final DirtyMemoryLimiter buffer;
   private final TieredBlockCache cache;
+  private final BucketBlockLoader source;
   private final SourceBuckets sources;
   private final Journal journal;
 
@@ -208,7 +209,7 @@ public final class LocalMount implements AutoCloseable {
                 WallClock.SYSTEM,
                 new SecureRandom(),
                 () -> {});
-    CacheMissBlockLoader source = ObjectFileIoProvider.source(objects, meta.fileSystem().getUuid());
+    source = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
     sources = new SourceBuckets(meta::fileSystem, S3ConnectionLimits.DEFAULTS, objects.metrics());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
     cache =
@@ -225,7 +226,7 @@ public final class LocalMount implements AutoCloseable {
     data =
         new ObjectFileIoProvider(
             namespace,
-            objects,
+            source,
             cache,
             buffer,
             WallClock.SYSTEM,
@@ -252,6 +253,7 @@ public final class LocalMount implements AutoCloseable {
   }
 
   public void dropBlocks() throws IOException {
+    source.dropWritten();
     cache.dropAll();
   }
 
@@ -287,6 +289,7 @@ public final class LocalMount implements AutoCloseable {
       journal.close();
     }
     cache.close();
+    source.close();
     sources.close();
     objects.close();
     meta.close();

@@ -73,6 +73,10 @@ final class MetricHelpTexts {
       curvefs.write.files.dirty Open files with data that other hosts cannot see yet.
       curvefs.handles.open Open files and directories.
       curvefs.restarts Times that the mount's worker process was replaced, by cause.
+      curvefs.small.writes Commits and merges that carried their data to a metaserver.
+      curvefs.small.writes.bytes File data that commits and merges carried to a metaserver.
+      curvefs.small.writes.fallbacks Small flushes that the mount uploaded itself, by cause.
+      curvefs.small.reads Blocks read from a metaserver because they were not uploaded yet.
       curvefs.writeback.files Files with bytes in the write-back journal that are not committed.
       curvefs.writeback.blocks Blocks in the write-back journal that are not committed.
       curvefs.writeback.bytes Bytes in the write-back journal that are not committed.

@@ -18,7 +18,9 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import org.apache.hc.core5.http.HttpStatus;
 import org.jspecify.annotations.Nullable;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
 /** One bucket of an S3 service. Thread-safe. */
 public final class S3ObjectStore implements ObjectStore {
@@ -156,6 +158,27 @@ public final class S3ObjectStore implements ObjectStore {
     S3GetBodyReader reader =
         new S3GetBodyReader(objectLength, offset, length, into, null, false, metrics);
     read(key, (http, timeLeft) -> http.get(key, "", reader, timeLeft));
+  }
+
+  @Override
+  public boolean tryGet(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    S3GetBodyReader reader =
+        new S3GetBodyReader(objectLength, offset, length, into, null, false, metrics);
+    return calls.read(
+        "reading '" + key + "'",
+        timeLeft -> {
+          try {
+            clients.current().objects().get(key, "", reader, timeLeft);
+            return true;
+          } catch (AwsServiceException e) {
+            if (e.statusCode() == HttpStatus.SC_NOT_FOUND
+                || e.statusCode() == HttpStatus.SC_FORBIDDEN) {
+              return false;
+            }
+            throw e;
+          }
+        });
   }
 
   /** One attempt of a call, with the client for the bucket's current location. */

@@ -34,10 +34,7 @@ public interface BlockSink {
    */
   void awaitDurable() throws IOException;
 
-  /**
-   * Waits until all blocks queued before the call are in the bucket, committed and visible to other
-   * mounts.
-   */
+  /** Waits until all blocks queued before the call are committed and visible to other mounts. */
   void awaitCommitted() throws IOException;
 
   /** Waits until it is known which of the blocks that an earlier process left are committed. */

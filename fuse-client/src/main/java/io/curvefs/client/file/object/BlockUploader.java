@@ -5,6 +5,7 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
@@ -12,6 +13,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -22,9 +24,10 @@ import org.slf4j.LoggerFactory;
 /**
  * The bucket as the place of one file's blocks. They are sent as objects, in any order, and brought
  * to the metaserver once they are uploaded: in the order of freezing, because newer extents hide
- * older ones, and one request at a time. What is committed is durable. A block whose upload or
- * commit fails stays dirty and is retried by the next flush. A {@link CommitPolicy} decides what is
- * committed when. Thread-safe; the file's lock is never held over a request.
+ * older ones, and one request at a time. An inline block travels in its commit instead, and is
+ * uploaded only if the metaserver declines it. What is committed is durable. A block whose upload
+ * or commit fails stays dirty and is retried by the next flush. A {@link CommitPolicy} decides what
+ * is committed when. Thread-safe; the file's lock is never held over a request.
  */
 public final class BlockUploader implements BlockSink {
   private static final Logger log = LoggerFactory.getLogger(BlockUploader.class);
@@ -62,7 +65,7 @@ public final class BlockUploader implements BlockSink {
   @Override
   public void enqueue(PendingBlock block) {
     synchronized (state) {
-      if (block.fileEnd == state.writtenEnd) {
+      if (block.inline != null || block.fileEnd == state.writtenEnd) {
         store.tails().remember(store, block);
       }
       state.pending.add(block);
@@ -73,12 +76,32 @@ public final class BlockUploader implements BlockSink {
   @Override
   public void send(PendingBlock block) {
     List<ByteBuffer> content;
+    boolean inline;
     synchronized (state) {
       DirtyBlock window = block.requireWindow();
       content = window.content();
-      store.buffer().sending(window.pages().size());
+      inline = block.inline != null;
+      if (!inline) {
+        store.buffer().sending(window.pages().size());
+      }
     }
-    upload(block, content);
+    if (inline) {
+      store.cache().share(block.id, content).thenRun(() -> readyToCommit(block));
+    } else {
+      upload(block, content);
+    }
+  }
+
+  /** Lets a commit take an inline block, which keeps its pages until then. */
+  private void readyToCommit(PendingBlock block) {
+    synchronized (state) {
+      if (state.pending.contains(block)) {
+        block.uploaded = true;
+        state.notifyAll();
+      } else {
+        store.buffer().release(block.takeWindow().pages());
+      }
+    }
   }
 
   private void upload(PendingBlock block, List<ByteBuffer> content) {
@@ -166,7 +189,12 @@ public final class BlockUploader implements BlockSink {
 
   @GuardedBy("state")
   private boolean mayCommit() {
-    return !state.committing && !policy.isInDoubt();
+    SealedBlockQueue pending = state.pending;
+    // A commit whose retry was declined is repeated as a whole, after all its uploads.
+    boolean retryWaits =
+        inDoubt != null
+            && inDoubt.blocks.stream().filter(block -> !block.uploaded).anyMatch(pending::contains);
+    return !state.committing && !policy.isInDoubt() && !retryWaits;
   }
 
   public boolean isCommitDue() {
@@ -313,6 +341,8 @@ public final class BlockUploader implements BlockSink {
     Attributes after = null;
     ErrorCodeException refused = null;
     List<Integer> toMerge = List.of();
+    List<PendingBlock> declined = null;
+    Map<PendingBlock, DirtyBlock> carried = new LinkedHashMap<>();
     try {
       after = store.namespace().commit(commit, attributes);
       toMerge = TailMerger.dueChunks(commit, after);
@@ -327,9 +357,16 @@ public final class BlockUploader implements BlockSink {
           if (commit.getRepeated()) {
             chunks.invalidate(); // newer extents may hide those of the first attempt
           }
+          for (PendingBlock block : pendingInline(blocks)) {
+            if (block.isWriteThrough()) {
+              carried.put(block, block.takeWindow());
+            }
+          }
           state.pending.removeAll(blocks);
           policy.committedUpTo(blocks.get(blocks.size() - 1));
           state.onBlocksRemoved();
+        } else if (refused != null && refused.errorCode() == ErrorCode.INLINE_DECLINED) {
+          declined = commitDeclined(new PendingCommit(blocks, commit));
         } else if (blocks.get(0).isWriteThrough()) {
           commitFailed(new PendingCommit(blocks, commit), refused);
         } else {
@@ -338,25 +375,70 @@ public final class BlockUploader implements BlockSink {
         state.notifyAll();
       }
     }
+    if (declined != null) {
+      store.smallWrites().onDeclined();
+      policy.onDeclined(declined);
+      retryUploads();
+      return false;
+    }
     if (refused != null) {
       policy.onCommitRejected(blocks, refused);
       return false;
     }
     try {
-      mergeTail(toMerge);
+      carried.forEach((block, window) -> cacheOrRelease(block, window, true));
+      int inlineBytes =
+          commit.getInlineBlocksList().stream().mapToInt(block -> block.getData().size()).sum();
+      if (inlineBytes > 0) {
+        store.smallWrites().onAccepted(inlineBytes);
+      }
+      mergeTail(toMerge, inlineBytes > 0);
     } finally {
       policy.onCommitted(blocks); // after the merge, so that a drain of the journal waits for it
     }
     return true;
   }
 
+  /**
+   * Returns the inline blocks of a commit, except those that were dropped while it was in flight.
+   */
+  @GuardedBy("state")
+  private List<PendingBlock> pendingInline(List<PendingBlock> blocks) {
+    SealedBlockQueue pending = state.pending;
+    return blocks.stream().filter(block -> block.inline != null).filter(pending::contains).toList();
+  }
+
+  /**
+   * Turns a commit's inline blocks into blocks to upload, and returns the journaled ones among
+   * them.
+   */
+  @GuardedBy("state")
+  private List<PendingBlock> commitDeclined(PendingCommit commit) {
+    List<PendingBlock> journaled = new ArrayList<>();
+    for (PendingBlock block : pendingInline(commit.blocks)) {
+      block.inline = null;
+      block.uploaded = false;
+      if (block.isWriteThrough()) {
+        block.awaitsRetry = true;
+        store.buffer().sending(block.requireWindow().pages().size());
+      } else {
+        journaled.add(block);
+      }
+    }
+    if (commit.request.getRepeated()) { // the first attempt is still in doubt
+      commit.request.clearInlineBlocks();
+      inDoubt = commit;
+    }
+    return journaled;
+  }
+
   /** Merges chunks before the file's next commit may start, so that appends cannot outrun it. */
-  private void mergeTail(List<Integer> indexes) {
+  private void mergeTail(List<Integer> indexes, boolean inline) {
     if (indexes.isEmpty()) {
       return;
     }
     try {
-      indexes.forEach(index -> store.tails().merge(store, inode, chunks, index));
+      indexes.forEach(index -> store.tails().merge(store, inode, chunks, index, inline));
     } finally {
       synchronized (state) {
         state.committing = false;

@@ -7,8 +7,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Decides when {@link BlockUploader} commits which blocks of one file, and receives the outcomes.
- * The defaults describe write-through. All methods except {@link #onCommitRejected} and {@link
- * #onCommitted} are called under the file's lock and must not block.
+ * The defaults describe write-through. All methods except {@link #onDeclined}, {@link
+ * #onCommitRejected} and {@link #onCommitted} are called under the file's lock and must not block.
  */
 public interface CommitPolicy {
   /** Commits blocks as soon as enough of them are uploaded. */
@@ -61,6 +61,9 @@ public interface CommitPolicy {
       throws ErrorCodeException {
     throw refused;
   }
+
+  /** The metaserver has declined the data of these journaled blocks, so they must be uploaded. */
+  default void onDeclined(List<PendingBlock> blocks) {}
 
   /** These blocks are committed. */
   default void onCommitted(List<PendingBlock> blocks) {}

@@ -2,25 +2,37 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
 
 /** Maps extents to the blocks that hold their data. */
 final class ExtentBlocks {
   private ExtentBlocks() {}
 
   /** Returns the block that contains the given offset of the extent's slice. */
-  static SliceBlockId at(Extent extent, int sliceOffset) {
+  static SliceBlockId at(InodeId inode, Extent extent, int sliceOffset) {
     int index = sliceOffset / ChunkLayout.BLOCK_BYTES;
     return new SliceBlockId(
         extent.getSlice(),
         index,
         ChunkLayout.blockLength(extent.getSliceLength(), index),
-        extent.hasImported() ? extent.getImported() : null);
+        origin(inode, extent));
+  }
+
+  private static SliceBlockId.@Nullable Origin origin(InodeId inode, Extent extent) {
+    if (extent.hasImported()) {
+      return new SliceBlockId.Imported(extent.getImported());
+    }
+    return extent.getSliceLength() <= InlineBlocks.COMMIT_BYTES_MAX
+        ? new SliceBlockId.OfInode(inode.value())
+        : null;
   }
 
   /** Returns the file range that a block of an extent would cover if no newer extent hid it. */
@@ -32,12 +44,16 @@ final class ExtentBlocks {
 
   /** Visits the visible blocks in a range of a chunk in order, each with its extent. */
   static void within(
-      List<Extent> extents, int from, int to, BiConsumer<Extent, SliceBlockId> each) {
+      InodeId inode,
+      List<Extent> extents,
+      int from,
+      int to,
+      BiConsumer<Extent, SliceBlockId> each) {
     for (Extent piece : VisibleExtents.of(extents).extentsIn(from, to)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       int next = piece.getSliceOffset();
       while (next < sliceEnd) {
-        each.accept(piece, at(piece, next));
+        each.accept(piece, at(inode, piece, next));
         next = (next / ChunkLayout.BLOCK_BYTES + 1) * ChunkLayout.BLOCK_BYTES;
       }
     }
@@ -49,7 +65,7 @@ final class ExtentBlocks {
    *
    * @param length the bytes of the file in this chunk, at least 1
    */
-  static List<SliceBlockId> wholeOnly(List<Extent> extents, int length) {
+  static List<SliceBlockId> wholeOnly(InodeId inode, List<Extent> extents, int length) {
     List<SliceBlockId> blocks = new ArrayList<>();
     int at = 0;
     for (Extent piece : VisibleExtents.of(extents).extentsIn(0, length)) {
@@ -61,7 +77,7 @@ final class ExtentBlocks {
         return List.of();
       }
       for (int next = piece.getSliceOffset(); next < sliceEnd; next += ChunkLayout.BLOCK_BYTES) {
-        blocks.add(at(piece, next));
+        blocks.add(at(inode, piece, next));
       }
       at += piece.getLength();
     }

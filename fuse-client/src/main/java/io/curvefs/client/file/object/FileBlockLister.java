@@ -108,12 +108,12 @@ public final class FileBlockLister {
         long left = inode.getLength() - at;
         List<SliceBlockId> whole =
             at == (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES && left > 0
-                ? ExtentBlocks.wholeOnly(extents, (int) Math.min(ChunkLayout.CHUNK_BYTES, left))
+                ? ExtentBlocks.wholeOnly(id, extents, (int) Math.min(ChunkLayout.CHUNK_BYTES, left))
                 : List.of();
         if (whole.isEmpty()) {
           Set<SliceBlockId> distinct = new LinkedHashSet<>();
           ExtentBlocks.within(
-              extents, 0, ChunkLayout.CHUNK_BYTES, (piece, block) -> distinct.add(block));
+              id, extents, 0, ChunkLayout.CHUNK_BYTES, (piece, block) -> distinct.add(block));
           blocks.addAll(distinct);
         } else {
           blocks.addAll(whole);

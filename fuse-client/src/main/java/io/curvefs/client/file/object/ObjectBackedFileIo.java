@@ -134,7 +134,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   private @Nullable CachedPlainFile copyOfOnlyBlock(int length) {
     try {
-      List<SliceBlockId> blocks = ExtentBlocks.wholeOnly(chunks.extents(0), length);
+      List<SliceBlockId> blocks = ExtentBlocks.wholeOnly(inode, chunks.extents(0), length);
       return blocks.size() == 1 ? store.cache().localCopy(blocks.get(0)) : null;
     } catch (ErrorCodeException e) {
       return null; // the reads will report the error

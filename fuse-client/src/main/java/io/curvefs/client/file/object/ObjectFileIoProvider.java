@@ -1,7 +1,6 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
-import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
@@ -12,15 +11,14 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.SmallWritesStates;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
@@ -49,13 +47,13 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final AtomicInteger streamedFiles = new AtomicInteger();
 
   /**
-   * @param objects like {@code cache}, remains owned by the caller
+   * @param bucket like {@code cache}, remains owned by the caller
    * @param commitAge the age at which the dirty data of an open file is committed
    * @param opener opens the sinks that make written data durable
    */
   public ObjectFileIoProvider(
       NamespaceClient namespace,
-      ObjectStore objects,
+      BucketBlockLoader bucket,
       BlockCache cache,
       DirtyMemoryLimiter buffer,
       WallClock clock,
@@ -63,6 +61,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
       FileDataListener listener,
       BlockSinkProvider.SinkProviderFactory opener) {
     this.listener = listener;
+    ObjectStore objects = bucket.objects();
     buffer.followUploadWindow(objects::uploadWindowBytes);
     this.background = EagerThreadPool.of("data-commit", COMMIT_THREADS_MAX);
     this.timer =
@@ -78,7 +77,9 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             clock,
             background,
             new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
-            new TailMerger());
+            new TailMerger(bucket),
+            new SmallWritePolicy(
+                () -> SmallWritesStates.isActive(namespace.meta().fileSystem()), System::nanoTime));
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);
@@ -89,19 +90,8 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     timer.scheduleWithFixedDelay(this::renewReadAhead, 1, 1, TimeUnit.SECONDS);
   }
 
-  /** Returns a source that reads blocks directly from the object store. */
-  public static CacheMissBlockLoader source(ObjectStore objects, String fileSystemUuid) {
-    return (id, offset, length, into) -> {
-      objects.get(
-          ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length()),
-          id.length(),
-          offset,
-          length,
-          into);
-      for (ByteBuffer filled : into) {
-        filled.position(filled.limit());
-      }
-    };
+  public SmallWritePolicy smallWrites() {
+    return store.smallWrites();
   }
 
   private ObjectBackedFileIo file(InodeId inode) {
@@ -132,6 +122,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private void fetchAhead(FileChunks file) {
     for (IndexedChunk chunk : file.getChunksList()) {
       ExtentBlocks.within(
+          new InodeId(file.getInode().getId()),
           chunk.getChunk().getExtentsList(),
           0,
           ChunkLayout.CHUNK_BYTES,
@@ -178,6 +169,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     siblings.close();
     files.all().forEach(ObjectBackedFileIo::abandon);
     sinks.close();
+    store.tails().awaitIdle();
     timer.shutdownNow();
     background.shutdownNow();
     wholeFileExecutor.shutdownNow();

@@ -148,7 +148,7 @@ final class ObjectFileReader {
       return null;
     }
     Extent piece = pieces.get(0);
-    SliceBlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
+    SliceBlockId id = ExtentBlocks.at(inode, piece, piece.getSliceOffset());
     int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
     PagedBytesRange range =
         within + length > id.length() ? null : store.cache().borrow(id, within, length);
@@ -194,7 +194,7 @@ final class ObjectFileReader {
 
   /** Starts loading a piece's first block, if the read would load all of it anyway. */
   private void prefetchIfSmall(Extent piece) {
-    SliceBlockId id = ExtentBlocks.at(piece, piece.getSliceOffset());
+    SliceBlockId id = ExtentBlocks.at(inode, piece, piece.getSliceOffset());
     if (store.cache().modeFor(id, ReadPattern.RANDOM) != ReadMode.WHOLE
         || store.cache().isInMemory(id)) {
       return;
@@ -256,7 +256,7 @@ final class ObjectFileReader {
     int done = 0;
     while (done < piece.getLength()) {
       int at = piece.getSliceOffset() + done;
-      SliceBlockId id = ExtentBlocks.at(piece, at);
+      SliceBlockId id = ExtentBlocks.at(inode, piece, at);
       int within = at % ChunkLayout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
@@ -306,6 +306,7 @@ final class ObjectFileReader {
         int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (end - at));
         long chunkStart = at - from;
         ExtentBlocks.within(
+            inode,
             extents(ChunkLayout.chunkIndex(at)),
             from,
             to,

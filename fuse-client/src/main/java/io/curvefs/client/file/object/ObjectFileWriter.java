@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.DirtyMemoryLimiter;
@@ -11,6 +12,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -109,7 +111,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   private void sendBlocks(List<Long> numbers) {
     try {
       for (long number : numbers) {
-        sendBlock(number);
+        sendBlock(number, false);
       }
     } catch (ErrorCodeException e) {
       log.warn("inode {}: cannot upload dirty data yet: {}", inode, e.getMessage());
@@ -118,7 +120,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   /** Seals and uploads a dirty block if it still exists, and returns the bytes sent. */
   @CanIgnoreReturnValue
-  private int sendBlock(long number) throws ErrorCodeException {
+  private int sendBlock(long number, boolean mayInline) throws ErrorCodeException {
     SliceId fresh = store.sliceIds().next();
     PendingBlock block;
     synchronized (state) {
@@ -126,7 +128,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       if (window == null) {
         return 0;
       }
-      block = seal(number, window, fresh);
+      block = seal(number, window, fresh, mayInline && state.fitsInCommit());
     }
     sink.send(block);
     return block.id.length();
@@ -134,13 +136,18 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   @Override
   public long send() throws ErrorCodeException {
+    return send(false);
+  }
+
+  @CanIgnoreReturnValue
+  private long send(boolean mayInline) throws ErrorCodeException {
     List<Long> dirty;
     synchronized (state) {
       dirty = state.active.numbers();
     }
     long sent = 0;
     for (long number : dirty) {
-      sent += sendBlock(number);
+      sent += sendBlock(number, mayInline);
     }
     synchronized (state) {
       if (state.active.isEmpty()) {
@@ -152,14 +159,14 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   /** Seals a dirty block and queues it to be committed after the earlier ones. */
   @GuardedBy("state")
-  private PendingBlock seal(long number, DirtyBlock window, SliceId fresh) {
+  private PendingBlock seal(long number, DirtyBlock window, SliceId fresh, boolean inline) {
     state.active.remove(number);
     long windowStart = number * DirtyBlock.BYTES;
     List<DirtyRanges.DirtyRange> ranges = window.ranges();
     int length = window.dirtyBytes();
     long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
     UncommittedFileWrites.OpenSlice continued =
-        window.isDense() ? sliceEndingAt(windowStart) : null;
+        window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
     SliceId slice = continued != null ? continued.id() : fresh;
     int sliceOffset = continued != null ? continued.length() : 0;
     int sliceLength = sliceOffset + length;
@@ -186,6 +193,12 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
             id, ChunkLayout.chunkIndex(windowStart), extents, fileEnd, state.changed, window);
     if (state.active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.mtime = state.mtime;
+    }
+    if (inline) {
+      block.inline =
+          InlineBlocks.of(
+              slice.value(),
+              ByteString.copyFrom(window.content().stream().map(ByteString::copyFrom).toList()));
     }
     sink.enqueue(block);
     return block;
@@ -225,7 +238,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   private void flushOld() {
     try {
-      makeDurable();
+      // No caller waits, so the data does not need to pass through Raft.
+      makeDurable(false);
     } catch (IOException e) {
       log.error("inode {}: {}", inode, e.getMessage());
     } finally {
@@ -242,22 +256,42 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       written = state.writtenSinceFlush;
       state.writtenSinceFlush = false;
     }
-    makeDurable();
+    withInlineDecision(this::makeDurable);
     if (written) {
       sink.throttle();
     }
   }
 
-  private void makeDurable() throws IOException {
+  private void makeDurable(boolean mayInline) throws IOException {
     long writes = state.writes();
-    send();
+    send(mayInline);
     sink.awaitDurable();
     state.onFlushed(writes);
   }
 
-  /** Returns once all earlier writes are in the object store and committed. */
+  /** Returns once all earlier writes are committed. */
   void drain() throws IOException {
-    send();
-    sink.awaitCommitted();
+    withInlineDecision(
+        mayInline -> {
+          send(mayInline);
+          sink.awaitCommitted();
+        });
+  }
+
+  @FunctionalInterface
+  private interface Flush {
+    void run(boolean mayInline) throws IOException;
+  }
+
+  private void withInlineDecision(Flush flush) throws IOException {
+    if (!state.fitsInCommit() || !store.smallWrites().isActive()) {
+      flush.run(false);
+      return;
+    }
+    try {
+      flush.run(store.smallWrites().beginFlush());
+    } finally {
+      store.smallWrites().endFlush();
+    }
   }
 }

@@ -27,7 +27,8 @@ public record ObjectIoContext(
     WallClock clock,
     Executor background,
     WholeFileCacher wholeFiles,
-    TailMerger tails) {
+    TailMerger tails,
+    SmallWritePolicy smallWrites) {
   public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }

@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Timestamp;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -30,13 +31,17 @@ public final class PendingBlock {
   /** When its data was last written. */
   public final Timestamp changed;
 
-  /** The data; null once it is uploaded or durable elsewhere. */
+  /** The data; null once it is in the bucket or durable elsewhere. */
   public @Nullable DirtyBlock window;
 
   /** Its sequence number in the upload order. A replacement block has the same number. */
   public long sequence;
 
+  /** Whether it can be committed: it is in the bucket, or {@link #inline} and ready. */
   public boolean uploaded;
+
+  /** The data that its commit carries; null if the mount uploads it. */
+  public @Nullable InlineBlock inline;
 
   /**
    * The value of {@link UncommittedFileWrites#attemptsFailed} after its last failure; 0 if it has
@@ -98,6 +103,13 @@ public final class PendingBlock {
       throw new IllegalStateException("the data of block " + id + " was already released");
     }
     return window;
+  }
+
+  /** Returns the data and passes the ownership of its pages to the caller. */
+  DirtyBlock takeWindow() {
+    DirtyBlock taken = requireWindow();
+    window = null;
+    return taken;
   }
 
   /** Fills dst from the block's data. Returns false if the data is no longer in memory. */

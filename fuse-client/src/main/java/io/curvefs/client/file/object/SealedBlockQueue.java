@@ -5,6 +5,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.InlineBlock;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -156,17 +157,22 @@ public final class SealedBlockQueue {
    */
   public static CommitExtents.Builder commit(InodeId inode, List<PendingBlock> blocks) {
     TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();
+    List<InlineBlock> inline = new ArrayList<>();
     long end = 0;
     for (PendingBlock block : blocks) {
       ChunkExtents.Builder chunk =
           byChunk.computeIfAbsent(block.chunk, index -> ChunkExtents.newBuilder().setIndex(index));
       block.extents.forEach(chunk::addExtents);
       end = Math.max(end, block.fileEnd);
+      if (block.inline != null) {
+        inline.add(block.inline);
+      }
     }
     CommitExtents.Builder commit =
         CommitExtents.newBuilder()
             .setInode(inode.value())
             .setLength(end)
+            .addAllInlineBlocks(inline)
             .setMtime(blocks.get(blocks.size() - 1).mtime);
     byChunk.values().forEach(commit::addChunks);
     return commit;

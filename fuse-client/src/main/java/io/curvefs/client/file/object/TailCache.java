@@ -1,7 +1,6 @@
 package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.objectstore.SliceCopier;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -9,10 +8,11 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The small objects that a mount has recently appended or merged, so that a merge needs no GETs.
- * They are on the heap, because the block cache would use a whole page for each. Thread-safe.
+ * The small objects that a mount has recently appended, merged or committed inline, so that neither
+ * a merge nor reading them back needs a request. They are on the heap, because the block cache
+ * would use a whole page for each. Thread-safe.
  */
-final class TailCache implements SliceCopier.ObjectCache {
+final class TailCache {
   private static final int BYTES_MAX = 16 << 20;
   private static final int OBJECT_BYTES_MAX = 128 << 10;
 
@@ -26,13 +26,11 @@ final class TailCache implements SliceCopier.ObjectCache {
   @GuardedBy("this")
   private int bytes;
 
-  @Override
-  public synchronized @Nullable ByteBuffer find(String key) {
+  synchronized @Nullable ByteBuffer find(String key) {
     return objects.get(key);
   }
 
-  @Override
-  public void offer(String key, List<ByteBuffer> content) {
+  void offer(String key, List<ByteBuffer> content) {
     int length = content.stream().mapToInt(ByteBuffer::remaining).sum();
     if (length > OBJECT_BYTES_MAX) {
       return;
@@ -47,6 +45,11 @@ final class TailCache implements SliceCopier.ObjectCache {
         remove(objects.keySet().iterator().next());
       }
     }
+  }
+
+  synchronized void clear() {
+    objects.clear();
+    bytes = 0;
   }
 
   synchronized void remove(String key) {

@@ -2,6 +2,8 @@ package io.curvefs.client.file.object;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -16,13 +18,18 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ExtentMergePlan;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -52,19 +59,36 @@ public final class TailMerger {
 
   private static final int MEMORY_BYTES = 32 << 20;
   private static final int MEMORY_WAIT_SECONDS = 1;
+  private static final int CLOSE_WAIT_SECONDS = 2;
+
+  /** Leaves most background threads to commits while the store hangs. */
+  private static final int BACKGROUND_MERGES_MAX = 32;
 
   private final SliceCopier copier = new SliceCopier();
-  private final TailCache recent = new TailCache();
+  private final BucketBlockLoader bucket;
+
+  /** The files with a merge that no writer waits for. */
+  private final Map<InodeId, CompletableFuture<@Nullable Void>> background =
+      new ConcurrentHashMap<>();
+
   private final Semaphore memory = new Semaphore(MEMORY_BYTES);
 
   /** The first extents of failed copies, so that an unreadable object does not slow a writer. */
   private final Cache<Extent, Boolean> failed =
       Caffeine.newBuilder().maximumSize(10_000).expireAfterWrite(Duration.ofMinutes(1)).build();
 
-  /** Keeps the data of a block that may be merged later. The caller holds the file's lock. */
+  public TailMerger(BucketBlockLoader bucket) {
+    this.bucket = bucket;
+  }
+
+  /**
+   * Keeps the data of a block that is inline or may be merged later. The caller holds the file's
+   * lock.
+   */
   void remember(ObjectIoContext store, PendingBlock block) {
-    if (block.extents.size() == 1 && startsWithinBlock(block.extents.get(0))) {
-      recent.offer(store.key(block.id), block.requireWindow().content());
+    if (block.inline != null
+        || (block.extents.size() == 1 && startsWithinBlock(block.extents.get(0)))) {
+      bucket.written().offer(store.key(block.id), block.requireWindow().content());
     }
   }
 
@@ -87,30 +111,68 @@ public final class TailMerger {
     return due;
   }
 
-  /** Merges a chunk if that is worthwhile. A failure is only logged: the data is committed. */
-  void merge(ObjectIoContext store, InodeId inode, FileExtentCache chunks, int index) {
+  /**
+   * Merges a chunk if that is worthwhile. A failure is only logged: the data is committed.
+   *
+   * @param inline whether the writer must not wait for the object store
+   */
+  void merge(
+      ObjectIoContext store, InodeId inode, FileExtentCache chunks, int index, boolean inline) {
     try {
-      if (plan(chunks.extents(index)) == null) {
+      if ((inline && background.containsKey(inode)) || plan(chunks.extents(index)) == null) {
         return;
       }
       chunks.invalidate(index); // the metaserver may have joined or compacted the cached extents
       List<Extent> before = chunks.extents(index);
       ExtentMergePlan plan = plan(before);
-      if (plan != null) {
-        rewrite(
-            store,
-            plan,
-            ReplaceExtents.newBuilder()
-                .setInode(inode.value())
-                .setIndex(index)
-                .addAllBefore(before));
-        chunks.invalidate(index);
+      if (plan == null) {
+        return;
       }
+      ReplaceExtents.Builder replace =
+          ReplaceExtents.newBuilder()
+              .setInode(inode.value())
+              .setIndex(index)
+              .addAllBefore(before)
+              .addAllAfter(plan.kept());
+      if (!inline) {
+        rewrite(store, plan, replace);
+      } else if (!tryRewriteInline(store, plan, replace)) {
+        mergeInBackground(store, inode, chunks, index);
+      }
+      chunks.invalidate(index);
     } catch (IOException e) {
       log.info("inode {}: appended data will be merged later: {}", inode, e.getMessage());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  private void mergeInBackground(
+      ObjectIoContext store, InodeId inode, FileExtentCache chunks, int index) {
+    CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
+    if (background.size() >= BACKGROUND_MERGES_MAX || background.putIfAbsent(inode, done) != null) {
+      return;
+    }
+    store
+        .background()
+        .execute(
+            () -> {
+              try {
+                merge(store, inode, chunks, index, false);
+              } finally {
+                background.remove(inode);
+                done.complete(null);
+              }
+            });
+  }
+
+  /**
+   * Waits briefly for the background merges, because an aborted one leaves an unreferenced object.
+   */
+  void awaitIdle() {
+    CompletableFuture.allOf(background.values().toArray(CompletableFuture<?>[]::new))
+        .completeOnTimeout(null, CLOSE_WAIT_SECONDS, TimeUnit.SECONDS)
+        .join();
   }
 
   private @Nullable ExtentMergePlan plan(List<Extent> extents) {
@@ -129,6 +191,55 @@ public final class TailMerger {
     return manyAppends || plan.isCheapFor(count) ? plan : null;
   }
 
+  /** Sends the merged data in the request. Returns false if the merge needs the object store. */
+  private boolean tryRewriteInline(
+      ObjectIoContext store, ExtentMergePlan plan, ReplaceExtents.Builder replace)
+      throws ErrorCodeException {
+    ByteBuffer merged = mergeFromMemory(store, new InodeId(replace.getInode()), plan.copied());
+    if (merged == null) {
+      return false;
+    }
+    SessionId session = store.namespace().meta().session();
+    SliceId slice = store.sliceIds().next();
+    List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
+    bucket.written().offer(keys(store, placed).get(0), List.of(merged));
+    replace
+        .addAllAfter(placed)
+        .addInlineBlocks(InlineBlocks.of(slice.value(), ByteString.copyFrom(merged)));
+    try {
+      store.namespace().compact(replace, session);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.INLINE_DECLINED) {
+        throw e;
+      }
+      store.smallWrites().onDeclined();
+      return false;
+    }
+    store.smallWrites().onAccepted(merged.capacity());
+    keys(store, plan.copied()).forEach(bucket.written()::remove);
+    return true;
+  }
+
+  /** Returns the data of the extents; null if it is too much for a request or not all in memory. */
+  private @Nullable ByteBuffer mergeFromMemory(
+      ObjectIoContext store, InodeId inode, List<Extent> extents) {
+    int bytes = extents.stream().mapToInt(Extent::getLength).sum();
+    if (bytes > InlineBlocks.COMMIT_BYTES_MAX) {
+      return null;
+    }
+    ByteBuffer merged = ByteBuffer.allocate(bytes);
+    for (Extent piece : extents) {
+      // Only the last block of a slice is small enough to be found, so it has the whole extent.
+      ByteBuffer source =
+          bucket.written().find(store.key(ExtentBlocks.at(inode, piece, piece.getSliceOffset())));
+      if (source == null) {
+        return null;
+      }
+      merged.put(source.slice(piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES, piece.getLength()));
+    }
+    return merged.flip();
+  }
+
   private void rewrite(ObjectIoContext store, ExtentMergePlan plan, ReplaceExtents.Builder replace)
       throws IOException, InterruptedException {
     SessionId session = store.namespace().meta().session();
@@ -138,7 +249,13 @@ public final class TailMerger {
       return;
     }
     try {
-      copier.write(store.objects(), store.fileSystemUuid(), plan.copied(), slice, () -> {}, recent);
+      copier.write(
+          store.objects(),
+          store.fileSystemUuid(),
+          plan.copied(),
+          slice,
+          () -> {},
+          sourcesOf(replace.getInode()));
     } catch (IOException e) {
       failed.put(plan.copied().get(0), true);
       throw e;
@@ -147,14 +264,42 @@ public final class TailMerger {
     }
     List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
     try {
-      store.namespace().compact(replace.addAllAfter(plan.kept()).addAllAfter(placed), session);
-      keys(store, plan.copied()).forEach(recent::remove);
+      store.namespace().compact(replace.addAllAfter(placed), session);
+      keys(store, plan.copied()).forEach(bucket.written()::remove);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.CHANGED && e.errorCode() != ErrorCode.ENOENT) {
         throw e; // the request may have been applied, so its objects must stay
       }
       store.objects().delete(keys(store, placed));
     }
+  }
+
+  private SliceCopier.ObjectCache sourcesOf(long inode) {
+    return new SliceCopier.ObjectCache() {
+      @Override
+      public @Nullable ByteBuffer find(String key) {
+        return bucket.written().find(key);
+      }
+
+      @Override
+      public void offer(String key, List<ByteBuffer> content) {
+        bucket.written().offer(key, content);
+      }
+
+      @Override
+      public boolean tryLoad(long slice, int index, ByteBuffer into) throws IOException {
+        int length = into.remaining();
+        if (index > 0 || length > InlineBlocks.COMMIT_BYTES_MAX) {
+          return false;
+        }
+        bucket.load(
+            new SliceBlockId(slice, 0, length, new SliceBlockId.OfInode(inode)),
+            0,
+            length,
+            List.of(into));
+        return true;
+      }
+    };
   }
 
   private static List<String> keys(ObjectIoContext store, List<Extent> extents) {

@@ -11,6 +11,9 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.InlineBlocks;
+import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -153,6 +156,11 @@ public final class UncommittedFileWrites {
     failures++;
     durability.onDropped();
     pending.awaitingRetry().forEach(block -> store.buffer().release(endUpload(block).pages()));
+    for (PendingBlock block : pending.queue) {
+      if (block.inline != null && block.uploaded && block.isWriteThrough()) {
+        store.buffer().release(block.takeWindow().pages());
+      }
+    }
     pending.dropWriteThrough();
     retry.reset();
     openSlice = null;
@@ -170,8 +178,7 @@ public final class UncommittedFileWrites {
    */
   @GuardedBy("this")
   DirtyBlock endUpload(PendingBlock block) {
-    DirtyBlock window = block.requireWindow();
-    block.window = null;
+    DirtyBlock window = block.takeWindow();
     block.awaitsRetry = false;
     store.buffer().retried(block.retried ? window.pages().size() : 0);
     store.buffer().sendCompleted(window.pages().size());
@@ -211,6 +218,26 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   public boolean hasUndurable() {
     return !active.isEmpty() || pending.hasWriteThrough();
+  }
+
+  /** Returns whether there is dirty data, and one commit can carry it with all pending blocks. */
+  synchronized boolean fitsInCommit() {
+    if (active.isEmpty()) {
+      return false;
+    }
+    long bytes = 0;
+    for (PendingBlock block : pending.queue) {
+      if (block.inline == null) {
+        return false;
+      }
+      bytes += block.id.length();
+    }
+    List<Long> dirty = active.numbers();
+    for (long number : dirty) {
+      bytes += Objects.requireNonNull(active.find(number)).dirtyBytes();
+    }
+    return bytes <= InlineBlocks.COMMIT_BYTES_MAX
+        && pending.queue.size() + dirty.size() <= InlineBlocks.COMMIT_BLOCKS_MAX;
   }
 
   /** Updates the state after blocks were removed from the pending queue. */

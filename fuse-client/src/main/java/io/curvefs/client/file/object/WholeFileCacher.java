@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.ChunkLayout;
 import java.util.List;
@@ -61,7 +62,8 @@ final class WholeFileCacher {
       long offset = (long) chunk * ChunkLayout.CHUNK_BYTES;
       int length = (int) Math.min(ChunkLayout.CHUNK_BYTES, file.length() - offset);
       List<SliceBlockId> blocks =
-          ExtentBlocks.wholeOnly(chunks.extentsAt(file.version(), chunk), length);
+          ExtentBlocks.wholeOnly(
+              new InodeId(file.id()), chunks.extentsAt(file.version(), chunk), length);
       if (blocks.isEmpty() || !disk.keepWhole(file, offset, blocks)) {
         return;
       }

@@ -19,8 +19,10 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -152,11 +154,13 @@ final class JournaledBlockUploader
     boolean wanted;
     boolean fromMemory;
     boolean first;
+    InlineBlock inline;
     synchronized (state) {
       BlockJournalState entry = BlockJournalState.of(block);
       window = block.requireWindow();
       wanted = state.pending.contains(block);
       first = staged.hasNoneBefore(entry.sequence);
+      inline = block.inline;
       fromMemory = failure != null && wanted && !entry.dispatched;
       if (failure == null || !wanted) {
         block.window = null;
@@ -174,7 +178,12 @@ final class JournaledBlockUploader
     if (failure == null || !wanted) {
       bucket.cacheOrRelease(block, window, wanted);
     }
-    if (failure == null && wanted) {
+    if (failure == null && wanted && inline != null) {
+      store
+          .cache()
+          .share(block.id, List.of(ByteBuffer.wrap(inline.getData().toByteArray())))
+          .thenRun(() -> uploadedFromJournal(block, true));
+    } else if (failure == null && wanted) {
       uploads.add(this, block);
     } else if (failure == null && first) {
       uploads.done(inode, BlockJournalState.of(block).sequence);
@@ -239,7 +248,7 @@ final class JournaledBlockUploader
       if (good) {
         block.failedAttempt = 0;
       }
-      unwanted = good && !wanted && BlockJournalState.of(block).unwanted;
+      unwanted = good && !wanted && block.inline == null && BlockJournalState.of(block).unwanted;
       // A failed block holds up the blocks after it, but not those before it.
       BlockJournalState.of(block).uploadFailed = !good;
       commitDue = good ? bucket.isCommitDue() : bucket.isCommitDue(1);
@@ -351,6 +360,11 @@ final class JournaledBlockUploader
   }
 
   @Override
+  public void onDeclined(List<PendingBlock> blocks) {
+    blocks.forEach(block -> uploads.add(this, block));
+  }
+
+  @Override
   public void onCommitted(List<PendingBlock> blocks) {
     notifyDone(BlockJournalState.of(blocks.get(blocks.size() - 1)).sequence);
   }
@@ -408,13 +422,15 @@ final class JournaledBlockUploader
   @Override
   public void close(long since) throws IOException {
     long last;
+    boolean partlyVisible;
     synchronized (state) {
       last = state.pending.lastSequence();
+      partlyVisible = visibleTurn >= since; // the commit that this close starts is complete
       staged.close();
     }
     scheduleCommitIfDue();
     synchronized (state) {
-      while ((visibleTurn >= since || lengthened)
+      while (((partlyVisible && visibleTurn >= since) || lengthened)
           && state.pending.hasUpTo(last)
           && state.tryAwaitChange(uploads.lateAt(staged.oldestWriteTime()))) {
         // Recheck the condition.
@@ -493,7 +509,11 @@ final class JournaledBlockUploader
     List<SliceBlockId> uploaded;
     long upTo;
     synchronized (state) {
-      uploaded = dropped.stream().filter(block -> block.uploaded).map(block -> block.id).toList();
+      uploaded =
+          dropped.stream()
+              .filter(block -> block.uploaded && block.inline == null)
+              .map(block -> block.id)
+              .toList();
       upTo =
           dropped.stream().mapToLong(block -> BlockJournalState.of(block).sequence).max().orElse(0);
     }

@@ -159,7 +159,8 @@ class StagedUploadsTest {
             CLOCK,
             background::add,
             null,
-            new TailMerger());
+            new TailMerger(null),
+            null);
     state = new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }
