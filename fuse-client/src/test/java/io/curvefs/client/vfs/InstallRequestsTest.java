@@ -103,7 +103,7 @@ class InstallRequestsTest {
     Duration hour = Duration.ofHours(1);
     MetaOptions longTimeouts =
         new MetaOptions(
-            hour, hour, Duration.ZERO, Duration.ZERO, Duration.ofMinutes(1), 100_000, true, null);
+            hour, hour, Duration.ZERO, hour, Duration.ofMinutes(1), 100_000, true, null);
     try (LocalMount reader = new LocalMount(cluster, "fs", longTimeouts, MountState.inMemory())) {
       InodeId directory = make(ROOT, FileType.DIRECTORY);
       make(directory, FileType.REGULAR); // starts a cooldown
