@@ -42,6 +42,14 @@ groups:
           summary: 'Metaserver {{ $labels.server_id }} has {{ $value | humanize1024 }}B free'
           description: Below 1 GiB it rejects requests that create files. Enlarge the disk of its --data-dir, or remove files.
 
+      - alert: CurveFSSmallWritesStuck
+        expr: curvefs_inline_backlog_age_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The metaserver at {{ $labels.instance }} cannot upload the small writes of group {{ $labels.group }}'
+          description: Only the metaservers have this data. See the metaserver's log, and check its access to the bucket.
+
   - name: curvefs-mounts
     rules:
       - alert: CurveFSStoreAway

@@ -215,3 +215,17 @@ tests:
             exp_annotations:
               summary: "The mount process of /mnt at gpu-7 crashed and was restarted"
               description: "Files with unflushed data fail with EIO. See the mount's log for the cause, and the kernel's log for an out-of-memory kill."
+
+  - name: a stuck backlog of small writes fires; a steady one does not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_inline_backlog_age_seconds{job="c",instance="m1",group="1"}', values: '0+60x10'}
+      - {series: 'curvefs_inline_backlog_age_seconds{job="c",instance="m1",group="2"}', values: '5x10'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CurveFSSmallWritesStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'm1', group: '1'}
+            exp_annotations:
+              summary: "The metaserver at m1 cannot upload the small writes of group 1"
+              description: "Only the metaservers have this data. See the metaserver's log, and check its access to the bucket."

@@ -1,6 +1,6 @@
 /**
- * Background work of a group's leader: orphan removal, garbage collection and compaction. Accesses
- * the object store.
+ * Background work of a group's leader: orphan removal, garbage collection, compaction and the
+ * upload of inline blocks. Accesses the object store.
  */
 @NullMarked
 package io.curvefs.metaserver.gc;

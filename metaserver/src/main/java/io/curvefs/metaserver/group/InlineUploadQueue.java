@@ -211,6 +211,10 @@ public final class InlineUploadQueue {
     return finished.stream().map(block -> block.row).toList();
   }
 
+  public synchronized boolean isDropping() {
+    return isDropping;
+  }
+
   /** Removes the blocks whose rows were dropped, which is none if the proposal failed. */
   public synchronized void endDrop(List<QueuedUpload> dropped) {
     isDropping = false;
