@@ -178,4 +178,9 @@ public interface FileIo {
   interface AttributeSource {
     Attributes get() throws ErrorCodeException;
   }
+
+  /** Whether the start of the file is in an object that no local cache has. */
+  default boolean isCold() {
+    return false;
+  }
 }

@@ -11,6 +11,7 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.SmallWritePolicy;
+import io.curvefs.client.file.prefetch.CodePrefetcher;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -135,6 +136,11 @@ final class MountMetricsRegistrar {
     gauge("curvefs.memcached.memory.bytes.max", sum.apply(MemcachedServerCapacity::memoryBytes));
     gauge("curvefs.memcached.ssd.bytes.max", sum.apply(MemcachedServerCapacity::ssdBytes));
     gauge("curvefs.memcached.usable.bytes", sum.apply(MemcachedServerCapacity::usableBytes));
+  }
+
+  void register(CodePrefetcher code) {
+    counter("curvefs.cache.code.prefetched", code::prefetchedFiles);
+    counter("curvefs.cache.code.used", code::usedFiles);
   }
 
   private void tier(String name, Supplier<TierStatistics> tier) {

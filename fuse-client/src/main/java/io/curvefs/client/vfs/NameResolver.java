@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.prefetch.CodePrefetcher;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -59,6 +60,7 @@ public final class NameResolver {
 
   private final NamespaceClient namespace;
   private final AttributeSource source;
+  private final CodePrefetcher code;
   private final InodeId root;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
@@ -82,9 +84,11 @@ public final class NameResolver {
     Duration grant(ByteString name, Attributes child);
   }
 
-  NameResolver(NamespaceClient namespace, AttributeSource source, InodeId root) {
+  NameResolver(
+      NamespaceClient namespace, AttributeSource source, CodePrefetcher code, InodeId root) {
     this.namespace = namespace;
     this.source = source;
+    this.code = code;
     this.root = root;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
     this.retrying = new RetryingThreads(namespace.state());
@@ -108,6 +112,14 @@ public final class NameResolver {
    * @throws ErrorCodeException ENOENT if there is no such name
    */
   public Attributes lookup(InodeId parent, ByteString name) throws ErrorCodeException {
+    Attributes found = resolve(parent, name);
+    if (found.isRegular()) {
+      code.onName(parent, name, found.id());
+    }
+    return found;
+  }
+
+  private Attributes resolve(InodeId parent, ByteString name) throws ErrorCodeException {
     if (!isRetryPeriod() || namespace.isLeased(parent, name) || name.size() > NAME_BYTES_MAX) {
       InodeId cached = child(parent, name);
       try {

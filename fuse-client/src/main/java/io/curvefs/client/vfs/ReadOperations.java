@@ -49,7 +49,7 @@ public final class ReadOperations {
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
     if (options.readAheadBytesMax() > 0 && open.markFirstRead()) {
-      siblings.onRead(open.data.inode());
+      siblings.onRead(open.data.inode(), open.data::isCold);
     }
     int start = dst.position();
     int count = open.data.read(open.stream, offset, dst, lastKnown(open));

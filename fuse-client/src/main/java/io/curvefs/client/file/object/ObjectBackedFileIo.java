@@ -305,4 +305,9 @@ public final class ObjectBackedFileIo implements FileIo {
   public long failures() {
     return written.failures();
   }
+
+  @Override
+  public boolean isCold() {
+    return reader.isCold();
+  }
 }

@@ -158,6 +158,21 @@ final class ObjectFileReader {
     return range;
   }
 
+  /** See {@link io.curvefs.client.file.FileIo#isCold}. */
+  boolean isCold() {
+    try {
+      List<Extent> first = VisibleExtents.of(extents(0)).extentsIn(0, 1);
+      if (first.isEmpty() || state.uncommitted() != null) {
+        return false;
+      }
+      SliceBlockId id = ExtentBlocks.at(inode, first.get(0), first.get(0).getSliceOffset());
+      return store.cache().isWorthStreaming(id, ReadPattern.SHORT_RUN) // not on disk
+          && !store.cache().isInMemory(id);
+    } catch (ErrorCodeException e) {
+      return false; // the read itself reports the error
+    }
+  }
+
   /** Records a read and starts the prefetches that follow from it. */
   private ReadPattern readAhead(
       ReadPatternTracker stream, long offset, int length, long fileLength) {

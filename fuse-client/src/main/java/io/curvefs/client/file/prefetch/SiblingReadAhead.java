@@ -11,15 +11,16 @@ import io.curvefs.proto.FileType;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.List;
 import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
  * Prefetches the next small files while a directory is read file by file in listing order: first
- * their extents in one request, then their blocks. Best effort: prefetches that fail or overflow
- * the queue are dropped. Thread-safe, and never blocks its callers.
+ * their extents in one request, then their blocks. Code is also prefetched in other orders, by
+ * {@link CodePrefetcher}. Best effort: prefetches that fail or overflow the queue are dropped.
+ * Thread-safe, and never blocks its callers.
  */
 public final class SiblingReadAhead implements AutoCloseable {
   private static final int THREADS = 2;
@@ -28,6 +29,7 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final NamespaceClient namespace;
   private final Consumer<FileChunks> fetch;
   private final ThreadPoolExecutor threads;
+  private final CodePrefetcher code;
 
   @GuardedBy("this")
   private final SiblingReadPredictor order = new SiblingReadPredictor();
@@ -45,8 +47,14 @@ public final class SiblingReadAhead implements AutoCloseable {
             10,
             TimeUnit.SECONDS,
             new ArrayBlockingQueue<>(WAITING_MAX),
-            new DefaultThreadFactory("sibling-ahead", true));
+            new DefaultThreadFactory("sibling-ahead", true),
+            new ThreadPoolExecutor.DiscardPolicy());
     threads.allowCoreThreadTimeOut(true);
+    this.code = new CodePrefetcher(namespace, fetch, threads, System::nanoTime);
+  }
+
+  public CodePrefetcher code() {
+    return code;
   }
 
   /**
@@ -57,6 +65,11 @@ public final class SiblingReadAhead implements AutoCloseable {
   public void listed(InodeId directory, long first, List<DirectoryEntry> entries) {
     if (first > Integer.MAX_VALUE) {
       return;
+    }
+    for (DirectoryEntry entry : entries) {
+      if (entry.getDentry().getType() == FileType.REGULAR) {
+        code.onName(directory, entry.getName(), new InodeId(entry.getDentry().getChild()));
+      }
     }
     long[] inodes =
         entries.stream()
@@ -71,19 +84,18 @@ public final class SiblingReadAhead implements AutoCloseable {
   /**
    * Records the start of a read of a file. Not called for an open alone, because a reopened file
    * may be entirely in the kernel's page cache.
+   *
+   * @param isCold whether the file's data is in no local cache; asked only at the first read of
+   *     code
    */
-  public void onRead(InodeId inode) {
+  public void onRead(InodeId inode, BooleanSupplier isCold) {
+    code.onRead(inode, isCold);
     List<Long> next;
     synchronized (this) {
       next = order.onRead(inode.value(), this::knownLength);
     }
-    if (next.isEmpty()) {
-      return;
-    }
-    try {
+    if (!next.isEmpty()) {
       threads.execute(() -> fetch(next));
-    } catch (RejectedExecutionException e) {
-      // Busy or closed.
     }
   }
 

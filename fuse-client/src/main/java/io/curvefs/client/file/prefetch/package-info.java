@@ -1,6 +1,6 @@
 /**
- * Prefetches small files when their siblings in a directory are read in listing order. Works only
- * with inode numbers and their order, not with names, blocks or handles.
+ * Prefetches small files when their siblings in a directory are read. Works only with directory
+ * entries, not with blocks or handles.
  */
 @NullMarked
 package io.curvefs.client.file.prefetch;

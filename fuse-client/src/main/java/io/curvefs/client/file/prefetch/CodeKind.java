@@ -1,0 +1,63 @@
+package io.curvefs.client.file.prefetch;
+
+import com.google.protobuf.ByteString;
+import java.util.Arrays;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Kinds of files that programs read together, recognized by their names. */
+enum CodeKind {
+  SOURCE(SiblingReadPredictor.SMALL_BYTES_MAX),
+  BYTECODE(SiblingReadPredictor.SMALL_BYTES_MAX),
+  LIBRARY(32 << 20);
+
+  /** Omits txt, json, xml and csv, in which datasets store their samples and labels. */
+  private static final Set<ByteString> SOURCE_SUFFIXES =
+      suffixes(
+          "py pyi pyx pxd c cc cpp cxx h hh hpp cu cuh rs go java scala kt js mjs cjs jsx tsx rb pl"
+              + " pm lua jl R sh proto cmake md rst toml yaml yml cfg ini");
+
+  private static final Set<ByteString> BYTECODE_SUFFIXES = suffixes("pyc class");
+  private static final ByteString LIBRARY_SUFFIX = ByteString.copyFromUtf8("so");
+
+  /** Longer files are not prefetched. */
+  final long bytesMax;
+
+  CodeKind(long bytesMax) {
+    this.bytesMax = bytesMax;
+  }
+
+  private static Set<ByteString> suffixes(String words) {
+    return Arrays.stream(words.split(" "))
+        .map(ByteString::copyFromUtf8)
+        .collect(Collectors.toUnmodifiableSet());
+  }
+
+  /** Returns the kind of a file, or null if it is not code. */
+  static @Nullable CodeKind of(ByteString name) {
+    int end = name.size();
+    boolean isNumber = true;
+    for (int at = end - 1; at > 0; at--) {
+      byte character = name.byteAt(at);
+      if (character != '.') {
+        isNumber &= character >= '0' && character <= '9';
+      } else if (isNumber) {
+        end = at; // a version, as in libgfortran.so.5.0.0
+      } else {
+        return ofSuffix(name.substring(at + 1, end));
+      }
+    }
+    return null;
+  }
+
+  private static @Nullable CodeKind ofSuffix(ByteString suffix) {
+    if (SOURCE_SUFFIXES.contains(suffix)) {
+      return SOURCE;
+    }
+    if (BYTECODE_SUFFIXES.contains(suffix)) {
+      return BYTECODE;
+    }
+    return suffix.equals(LIBRARY_SUFFIX) ? LIBRARY : null;
+  }
+}

@@ -1,0 +1,241 @@
+package io.curvefs.client.file.prefetch;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileType;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+
+/**
+ * Prefetches code, which is read in no predictable order. A cold read fetches the files of the same
+ * {@link CodeKind} in its directory, and a read of a prefetched source file fetches those in the
+ * subdirectories. A shared library is fetched whole, because its page faults are serial.
+ *
+ * <p>Invariant: for each kind and {@link #PERIOD}, listings and unread files cost at most {@link
+ * #CREDIT_BYTES} more than the prefetched files that were read. Thread-safe.
+ */
+public final class CodePrefetcher {
+  static final Duration PERIOD = Duration.ofMinutes(10);
+  static final long CREDIT_BYTES = 64 << 20;
+
+  /** The cost of a listing and the minimum cost of a file, so that credit also bounds requests. */
+  static final long REQUEST_BYTES = 64 << 10;
+
+  /** A directory with more files of a kind is not prefetched. */
+  static final int FILES_MAX = 256;
+
+  /** The maximum number of subdirectories that are listed because of one read. */
+  static final int SUBDIRECTORIES_MAX = 32;
+
+  private static final int TRACKED_FILES_MAX = 16_384;
+  private static final int TRACKED_DIRECTORIES_MAX = 2048;
+  private static final ByteString PYCACHE = ByteString.copyFromUtf8("__pycache__");
+
+  /** The files of one kind in one directory. */
+  private record FileGroup(InodeId directory, CodeKind kind) {}
+
+  private static final class TrackedFile {
+    final FileGroup group;
+    final AtomicBoolean wasRead = new AtomicBoolean();
+
+    /** The credit spent on this file; 0 unless it was prefetched. */
+    volatile long cost;
+
+    TrackedFile(FileGroup group) {
+      this.group = group;
+    }
+  }
+
+  private static final class Budget {
+    final AtomicLong credit = new AtomicLong(CREDIT_BYTES);
+    final AtomicBoolean hadColdRead = new AtomicBoolean();
+
+    boolean trySpend(long cost) {
+      return credit.getAndUpdate(left -> left >= cost ? left - cost : left) >= cost;
+    }
+
+    void earn(long bytes) {
+      credit.updateAndGet(left -> Math.min(CREDIT_BYTES, left + bytes));
+    }
+  }
+
+  private final NamespaceClient namespace;
+  private final Consumer<FileChunks> fetch;
+  private final Executor background;
+  private final Cache<InodeId, TrackedFile> files;
+  private final Cache<CodeKind, Budget> budgets;
+
+  /** The groups that were listed, each with the subdirectories that are still to be visited. */
+  private final Cache<FileGroup, List<InodeId>> visited;
+
+  private final LongAdder prefetched = new LongAdder();
+  private final LongAdder used = new LongAdder();
+
+  CodePrefetcher(
+      NamespaceClient namespace,
+      Consumer<FileChunks> fetch,
+      Executor background,
+      LongSupplier nanoTime) {
+    this.namespace = namespace;
+    this.fetch = fetch;
+    this.background = background;
+    this.files = expiring(nanoTime).maximumSize(TRACKED_FILES_MAX).build();
+    this.visited = expiring(nanoTime).maximumSize(TRACKED_DIRECTORIES_MAX).build();
+    this.budgets = expiring(nanoTime).build();
+  }
+
+  private static Caffeine<Object, Object> expiring(LongSupplier nanoTime) {
+    return Caffeine.newBuilder()
+        .expireAfterWrite(PERIOD)
+        .ticker(nanoTime::getAsLong)
+        .executor(Runnable::run);
+  }
+
+  /** The number of files requested ahead of their first read. */
+  public long prefetchedFiles() {
+    return prefetched.sum();
+  }
+
+  /** The number of prefetched files that were then read. */
+  public long usedFiles() {
+    return used.sum();
+  }
+
+  /** Records a name of a regular file, because an inode knows neither its name nor its parent. */
+  public void onName(InodeId directory, ByteString name, InodeId inode) {
+    CodeKind kind = CodeKind.of(name);
+    if (kind != null && files.getIfPresent(inode) == null) {
+      files.asMap().putIfAbsent(inode, new TrackedFile(new FileGroup(directory, kind)));
+    }
+  }
+
+  /** See {@link SiblingReadAhead#onRead}. */
+  void onRead(InodeId inode, BooleanSupplier isCold) {
+    TrackedFile file = files.getIfPresent(inode);
+    if (file == null || file.wasRead.get() || file.wasRead.getAndSet(true)) {
+      return;
+    }
+    FileGroup group = file.group;
+    if (file.cost > 0) {
+      used.increment();
+      budget(group).earn(2 * file.cost);
+      List<InodeId> subdirectories = takeSubdirectories(group);
+      if (!subdirectories.isEmpty()) {
+        background.execute(() -> visitAll(subdirectories, group.kind));
+      }
+    } else if (isCold.getAsBoolean()) {
+      if (group.kind == CodeKind.LIBRARY) {
+        background.execute(() -> smallFiles(List.of(inode), group.kind).forEach(fetch));
+      }
+      // A single source file, such as a script, does not predict further reads.
+      boolean predictsMore =
+          group.kind != CodeKind.SOURCE || budget(group).hadColdRead.getAndSet(true);
+      if (predictsMore && visited.getIfPresent(group) == null) {
+        background.execute(() -> prefetch(group, list(group)));
+      }
+    }
+  }
+
+  private Budget budget(FileGroup group) {
+    return budgets.get(group.kind, kind -> new Budget());
+  }
+
+  private List<InodeId> takeSubdirectories(FileGroup group) {
+    List<InodeId> subdirectories = visited.asMap().replace(group, List.of());
+    return subdirectories == null ? List.of() : subdirectories;
+  }
+
+  /** Prefetches directories, and descends through those without code, such as src/main. */
+  private void visitAll(List<InodeId> directories, CodeKind kind) {
+    Deque<InodeId> waiting = new ArrayDeque<>(directories);
+    for (int i = 0; i < SUBDIRECTORIES_MAX && !waiting.isEmpty(); i++) {
+      FileGroup group = new FileGroup(waiting.remove(), kind);
+      if (visited.getIfPresent(group) == null) {
+        List<InodeId> members = list(group);
+        prefetch(group, members);
+        if (members.isEmpty()) {
+          waiting.addAll(takeSubdirectories(group));
+        }
+      }
+    }
+  }
+
+  /** Returns a group's files, or none if it is large, was listed before, or credit is lacking. */
+  private List<InodeId> list(FileGroup group) {
+    if (visited.asMap().putIfAbsent(group, List.of()) != null) {
+      return List.of();
+    }
+    if (!budget(group).trySpend(REQUEST_BYTES)) {
+      visited.invalidate(group);
+      return List.of();
+    }
+    DirectoryPage page;
+    try {
+      page = namespace.list(group.directory, ByteString.EMPTY, namespace.beginListing());
+    } catch (ErrorCodeException e) {
+      return List.of(); // the files are read on demand
+    }
+    List<InodeId> members = new ArrayList<>();
+    List<InodeId> subdirectories = new ArrayList<>();
+    for (DirectoryEntry entry : page.entries()) {
+      ByteString name = entry.getName();
+      FileType type = entry.getDentry().getType();
+      if (type == FileType.REGULAR && CodeKind.of(name) == group.kind) {
+        members.add(new InodeId(entry.getDentry().getChild()));
+      } else if (type == FileType.DIRECTORY && name.byteAt(0) != '.' && !name.equals(PYCACHE)) {
+        subdirectories.add(new InodeId(entry.getDentry().getChild()));
+      }
+    }
+    if (!page.last() || members.size() > FILES_MAX) {
+      return List.of();
+    }
+    if (group.kind == CodeKind.SOURCE && subdirectories.size() <= SUBDIRECTORIES_MAX) {
+      visited.put(group, subdirectories);
+    }
+    return members;
+  }
+
+  private void prefetch(FileGroup group, List<InodeId> members) {
+    for (FileChunks chunks : smallFiles(members, group.kind)) {
+      TrackedFile file =
+          files.get(new InodeId(chunks.getInode().getId()), id -> new TrackedFile(group));
+      long cost = Math.max(REQUEST_BYTES, chunks.getInode().getLength());
+      if (!file.wasRead.get() && file.cost == 0 && budget(group).trySpend(cost)) {
+        file.cost = cost;
+        prefetched.increment();
+        fetch.accept(chunks);
+      }
+    }
+  }
+
+  /** Fetches the extents of the files that are neither empty nor too long for their kind. */
+  private List<FileChunks> smallFiles(List<InodeId> inodes, CodeKind kind) {
+    if (inodes.isEmpty()) {
+      return List.of();
+    }
+    try {
+      return namespace.files(inodes, 1).stream()
+          .filter(file -> file.getChunksCount() > 0 && file.getInode().getLength() <= kind.bytesMax)
+          .toList();
+    } catch (ErrorCodeException e) {
+      return List.of(); // an open of these files reports the error
+    }
+  }
+}
