@@ -25,6 +25,7 @@ public final class RaftStatsClient implements AutoCloseable {
   private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(1);
   private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(5);
   private static final String RAFT = "curvefs.raft.";
+  private static final String BACKLOG = "curvefs.inline.backlog.";
 
   /** The metric for the free bytes on the disk of a server's data directory. */
   public static final String DISK_FREE = "curvefs.server.disk.free.bytes";
@@ -96,7 +97,10 @@ public final class RaftStatsClient implements AutoCloseable {
 
   private static Map<String, Double> relevantCounters(Map<String, Double> values) {
     Map<String, Double> chosen = new TreeMap<>(values);
-    chosen.keySet().removeIf(name -> !name.startsWith(RAFT) && !name.equals(DISK_FREE));
+    chosen
+        .keySet()
+        .removeIf(
+            name -> !name.startsWith(RAFT) && !name.startsWith(BACKLOG) && !name.equals(DISK_FREE));
     return chosen;
   }
 

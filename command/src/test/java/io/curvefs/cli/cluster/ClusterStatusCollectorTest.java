@@ -13,6 +13,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcServer;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -22,10 +23,15 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(120)
 class ClusterStatusCollectorTest {
   @Test
-  void a_slow_server_that_sends_heartbeats_is_not_reported_as_down() throws IOException {
+  void a_slow_server_that_sends_heartbeats_is_reported_as_up_with_its_backlog() throws IOException {
     CompletableFuture<CoordinateReply> coordinator = new CompletableFuture<>();
     ServerStatsReply stats =
-        ServerStatsReply.newBuilder().putValues("curvefs.raft.leader{group=0}", 1).build();
+        ServerStatsReply.newBuilder()
+            .putValues("curvefs.raft.leader{group=0}", 1)
+            .putValues("curvefs.raft.leader{group=1}", 1)
+            .putValues("curvefs.inline.backlog.bytes{group=1}", 4096)
+            .putValues("curvefs.inline.backlog.age.seconds{group=1}", 70)
+            .build();
     RpcHandler slow =
         (method, request, deadline) ->
             switch (method) {
@@ -52,7 +58,9 @@ class ClusterStatusCollectorTest {
       try (AdminClient client = new AdminClient(addresses, ClientCredentials.none())) {
         assertThat(ClusterStatusCollector.collect(client, addresses).servers())
             .singleElement()
-            .matches(status -> status.isResponding() && status.leads().contains(0));
+            .matches(status -> status.isResponding() && status.leads().contains(0))
+            .extracting(ReportedClusterStatus.MetaserverStatus::backlog)
+            .isEqualTo(new ReportedClusterStatus.InlineBacklog(4096, Duration.ofSeconds(70)));
       }
     }
   }
