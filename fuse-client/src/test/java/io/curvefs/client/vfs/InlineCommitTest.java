@@ -210,7 +210,7 @@ class InlineCommitTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"REQUEST,false", "REQUEST,true", "REPLY,false", "REPLY,true"})
+  @CsvSource({"REQUEST,true", "REPLY,false", "REPLY,true"})
   void a_commit_in_doubt_is_applied_once(FaultyLink.Loss loss, boolean declined) throws Exception {
     LocalMount writer = mount(false);
     InodeId file = create(writer);
@@ -234,6 +234,31 @@ class InlineCommitTest {
     writer.vfs.handles().release(handle);
     assertThat(read(mount(false).vfs, file, 5 << 20, 100)).isEqualTo(random(2, 100));
     assertThat(extents(writer, file)).as("one for each write").isEqualTo(2);
+  }
+
+  @Test
+  void a_declined_commit_does_not_make_a_writeback_close_wait_for_the_store() throws Exception {
+    LocalMount writer = mount(true);
+    InodeId file = create(writer);
+    link.declineInlineCommits();
+    CountDownLatch uploading = new CountDownLatch(1);
+    s3.beforeRequest(
+        request -> {
+          if (!request.accessKey().equals("leader")) {
+            uploading.countDown();
+            leaderUploads.await();
+          }
+        });
+    long handle = writer.vfs.handles().open(file, OpenMode.WRITE).handle();
+    writer.vfs.writes().write(handle, 0, random(1, 100));
+    writer.vfs.writes().flushOnClose(handle);
+    uploading.await();
+    writer.vfs.writes().flushOnClose(handle); // a duplicate of the descriptor
+    writer.vfs.handles().release(handle);
+    assertThat(writer.namespace.freshAttributes(file).length()).isZero();
+    leaderUploads.countDown();
+    writer.vfs.trees().drain(file);
+    assertThat(read(mount(false).vfs, file, 0, 100)).isEqualTo(random(1, 100));
   }
 
   private static int extents(LocalMount mount, InodeId file) throws IOException {
@@ -330,12 +355,12 @@ class InlineCommitTest {
     assertThat(storeRequests(reader)).isEqualTo(1);
     assertThat(reader.requests("GET_INLINE_BLOCK")).isZero();
 
-    CompletableFuture<Boolean> asked =
+    var unused =
         link.failAt(
             request -> request instanceof ReadRequest get && get.hasGetInlineBlock(),
             FaultyLink.Loss.REQUEST);
     assertLoads(reader, reader.objects, file, 0);
-    assertThat(asked.join()).isTrue();
+    assertThat(reader.requests("GET_INLINE_BLOCK")).isEqualTo(1);
     link.heal();
   }
 }

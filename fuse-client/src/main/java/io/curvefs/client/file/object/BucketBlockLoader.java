@@ -147,7 +147,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
                 : objects.tryGet(key, id.length(), offset, length, into);
         return found || askGroup(inode);
       } catch (ObjectStoreException e) {
-        if (askGroupBriefly(inode)) {
+        if (askGroup(inode)) {
           return true;
         }
         throw e;

@@ -84,6 +84,10 @@ final class JournaledBlockUploader
   @GuardedBy("state")
   private long visibleTurn;
 
+  /** {@link #visibleTurn} before the last commit was sent. */
+  @GuardedBy("state")
+  private long previousVisibleTurn;
+
   /**
    * Whether the file was extended ahead of its pending data, so that other mounts see zeros there.
    */
@@ -345,6 +349,7 @@ final class JournaledBlockUploader
   @GuardedBy("state")
   public void prepare(List<PendingBlock> blocks, CommitExtents.Builder request) {
     PendingBlock last = blocks.get(blocks.size() - 1);
+    previousVisibleTurn = visibleTurn;
     visibleTurn = Math.max(visibleTurn, last.sequence);
     boolean late = !last.isWriteThrough() && state.attributes.isEmpty();
     request
@@ -361,6 +366,12 @@ final class JournaledBlockUploader
 
   @Override
   public void onDeclined(List<PendingBlock> blocks) {
+    synchronized (state) {
+      if (blocks.contains(state.pending.queue.peekFirst())) { // so no later commit was sent
+        visibleTurn = previousVisibleTurn;
+        state.notifyAll();
+      }
+    }
     blocks.forEach(block -> uploads.add(this, block));
   }
 
