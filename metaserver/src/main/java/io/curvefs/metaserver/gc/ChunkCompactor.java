@@ -1,5 +1,11 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.proto.InlineBlock;
+import org.jspecify.annotations.Nullable;
+import java.nio.ByteBuffer;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.slice.InlineBlocks;
+import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
@@ -115,7 +121,7 @@ final class ChunkCompactor {
             work.fileSystem.getUuid(),
             plan.copied(),
             slice,
-            work::requireLeadership);
+            work::requireLeadership, work.inlineBlocks());
         mayBeCommitted = true;
         work.replace(Stream.concat(plan.kept().stream(), placed.stream()).toList(), reserved);
         mayBeCommitted = false;
@@ -140,7 +146,19 @@ final class ChunkCompactor {
       Chunk chunk,
       List<Extent> underlay) {
 
-    long reserve() throws IOException {
+    /** Returns the file's blocks that are not uploaded yet. All others are in the bucket. */
+ SliceCopier.ObjectCache inlineBlocks() {
+   InlineBlockRows rows = new InlineBlockRows(group.rows(), fileSystem.getId());
+   return new SliceCopier.ObjectCache() {
+     @Override
+     public @Nullable ByteBuffer find(String key) {
+       InlineBlock block = rows.block(touched.inode().value(), ObjectKeys.parseBlock(key).orElseThrow().sliceId());
+       return block != null && InlineBlocks.isIntact(block) ? block.getData().asReadOnlyByteBuffer() : null;
+     }
+   };
+ }
+
+ long reserve() throws IOException {
       return BlockingProposer.propose(
               group,
               leadership,
