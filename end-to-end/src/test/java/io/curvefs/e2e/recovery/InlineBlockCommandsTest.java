@@ -1,27 +1,27 @@
 package io.curvefs.e2e.recovery;
 
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
-import java.io.IOException;
-import io.curvefs.objectstore.testing.MemoryS3Server;
-import io.curvefs.e2e.fixture.InProcessCommand;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
-import tools.jackson.databind.json.JsonMapper;
-import tools.jackson.databind.JsonNode;
-import org.junit.jupiter.api.Timeout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.function.Supplier;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import java.util.List;
-import java.time.Duration;
-import static org.assertj.core.api.Assertions.assertThat;
-import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.e2e.fixture.Mount;
-import io.curvefs.e2e.fixture.Cluster;
-import io.curvefs.e2e.fixture.Await;
+import org.junit.jupiter.api.Timeout;
+
 /** Commands on a file whose block stays inline, because the store holds back its PUT. */
 @Tag("extended")
 @Timeout(300)
@@ -40,7 +40,15 @@ class InlineBlockCommandsTest {
     s3 = MemoryS3Server.start();
     s3.bucket("data");
     cluster = new Cluster(1);
-    cluster.fs("create", "fs", "--bucket=data", "--endpoint=" + s3.endpoint(), "--access-key=any", "--secret-key=any").ok();
+    cluster
+        .fs(
+            "create",
+            "fs",
+            "--bucket=data",
+            "--endpoint=" + s3.endpoint(),
+            "--access-key=any",
+            "--secret-key=any")
+        .ok();
     mount = cluster.mount("fs", "cache_size=0");
   }
 
@@ -58,14 +66,15 @@ class InlineBlockCommandsTest {
   /** Appends the line "inline" to a file, and holds back its upload. */
   private void appendInline(String file) {
     mount.awaitSmallWrites();
-    s3.beforeRequest(request -> {
-      if (request.method().equals("PUT") && request.key().endsWith("_0_7")) {
-        heldKey.complete(request.key());
-        if (request.key().equals(heldKey.join())) {
-          release.await();
-        }
-      }
-    });
+    s3.beforeRequest(
+        request -> {
+          if (request.method().equals("PUT") && request.key().endsWith("_0_7")) {
+            heldKey.complete(request.key());
+            if (request.key().equals(heldKey.join())) {
+              release.await();
+            }
+          }
+        });
     Shell.bash(mount.root(), "echo inline >> " + file);
     Await.until("the leader's PUT", TIMEOUT, heldKey::isDone);
   }
@@ -85,10 +94,14 @@ class InlineBlockCommandsTest {
     double before = drainRequests();
     String dump = cluster.directory().resolve("dump").toString();
 
-    List<CompletableFuture<Shell.Result>> commands = List.of(
-        begin(() -> cluster.run(List.of("dump", "fs", dump))),
-        begin(() -> cluster.run(List.of("compact", "fs", "/large"))),
-        begin(() -> Shell.run(Checkout.CURVEFS, "clone", mount.path("large"), mount.path("clone"))));
+    List<CompletableFuture<Shell.Result>> commands =
+        List.of(
+            begin(() -> cluster.run(List.of("dump", "fs", dump))),
+            begin(() -> cluster.run(List.of("compact", "fs", "/large"))),
+            begin(
+                () ->
+                    Shell.run(
+                        Checkout.CURVEFS, "clone", mount.path("large"), mount.path("clone"))));
     Await.until("a repeated drain request", TIMEOUT, () -> drainRequests() >= before + 2);
     assertThat(commands).noneMatch(CompletableFuture::isDone);
     release.countDown();
@@ -118,7 +131,9 @@ class InlineBlockCommandsTest {
 
     Shell.bash(mount.root(), "cp small copy");
     cluster.fsck("fs", "--read").ok();
-    assertThat(cluster.run(List.of("info", "fs", key)).ok().out()).contains("not uploaded yet", "/small").doesNotContain("/copy");
+    assertThat(cluster.run(List.of("info", "fs", key)).ok().out())
+        .contains("not uploaded yet", "/small")
+        .doesNotContain("/copy");
     String backup = cluster.directory().resolve("backup").toString();
     cluster.run(List.of("backup", backup)).ok();
 
@@ -130,7 +145,10 @@ class InlineBlockCommandsTest {
     cluster.startMetaserver(1);
     mount.mount();
 
-    Await.until("the upload", TIMEOUT, () -> cluster.run(List.of("info", "fs", key)).out().contains("7 bytes, written"));
+    Await.until(
+        "the upload",
+        TIMEOUT,
+        () -> cluster.run(List.of("info", "fs", key)).out().contains("7 bytes, written"));
     assertThat(Shell.bash(mount.root(), "cat small copy")).isEqualTo("inline\ninline\n");
   }
 }

@@ -30,6 +30,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.LongConsumer;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,7 +51,10 @@ public final class DataDirectoryRestorer {
   private static final String FORMAT = "format";
 
   /** The format is the backup's version, so that earlier builds do not start from a newer one. */
-  private static final List<String> KNOWN_FORMATS = List.of("1", "2", "3");
+  private static final List<String> KNOWN_FORMATS =
+      IntStream.rangeClosed(BackupFormat.VERSION, BackupFormat.VERSION_MAX)
+          .mapToObj(Integer::toString)
+          .toList();
 
   private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";

@@ -1,22 +1,19 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.proto.InlineBlock;
-import org.jspecify.annotations.Nullable;
-import java.nio.ByteBuffer;
-import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.slice.InlineBlocks;
-import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SliceId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
@@ -27,12 +24,15 @@ import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ExtentMergePlan;
 import io.curvefs.slice.ImportedExtents;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -121,7 +121,8 @@ final class ChunkCompactor {
             work.fileSystem.getUuid(),
             plan.copied(),
             slice,
-            work::requireLeadership, work.inlineBlocks());
+            work::requireLeadership,
+            work.inlineBlocks());
         mayBeCommitted = true;
         work.replace(Stream.concat(plan.kept().stream(), placed.stream()).toList(), reserved);
         mayBeCommitted = false;
@@ -147,18 +148,22 @@ final class ChunkCompactor {
       List<Extent> underlay) {
 
     /** Returns the file's blocks that are not uploaded yet. All others are in the bucket. */
- SliceCopier.ObjectCache inlineBlocks() {
-   InlineBlockRows rows = new InlineBlockRows(group.rows(), fileSystem.getId());
-   return new SliceCopier.ObjectCache() {
-     @Override
-     public @Nullable ByteBuffer find(String key) {
-       InlineBlock block = rows.block(touched.inode().value(), ObjectKeys.parseBlock(key).orElseThrow().sliceId());
-       return block != null && InlineBlocks.isIntact(block) ? block.getData().asReadOnlyByteBuffer() : null;
-     }
-   };
- }
+    SliceCopier.ObjectCache inlineBlocks() {
+      InlineBlockRows rows = new InlineBlockRows(group.rows(), fileSystem.getId());
+      return new SliceCopier.ObjectCache() {
+        @Override
+        public @Nullable ByteBuffer find(String key) {
+          InlineBlock block =
+              rows.block(
+                  touched.inode().value(), ObjectKeys.parseBlock(key).orElseThrow().sliceId());
+          return block != null && InlineBlocks.isIntact(block)
+              ? block.getData().asReadOnlyByteBuffer()
+              : null;
+        }
+      };
+    }
 
- long reserve() throws IOException {
+    long reserve() throws IOException {
       return BlockingProposer.propose(
               group,
               leadership,

@@ -1,12 +1,9 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.proto.LogEntry;
-import io.curvefs.proto.Mutation;
-import io.curvefs.slice.InlineBlocks;
-import com.google.protobuf.ByteString;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
@@ -31,8 +28,11 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -179,23 +179,34 @@ class ChunkCompactorTest {
   }
 
   @Test
- void a_block_that_is_not_uploaded_yet_is_read_from_its_row() throws Exception {
-   ByteString data = ByteString.copyFromUtf8("not stored");
-   long slice = SliceId.of(new SessionId(1), ++slices).value();
-   Extent.Builder extent = Extent.newBuilder().setSlice(slice).setLength(LENGTH).setSliceLength(LENGTH);
-   CommitExtents.Builder commit = CommitExtents.newBuilder().setInode(FILE.value()).addChunks(ChunkExtents.newBuilder().addExtents(extent)).addInlineBlocks(InlineBlocks.of(slice, data));
-   Mutation.Builder mutation = Mutation.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setSmallWritesEpoch(1).addEffects(Effect.newBuilder().setCommitExtents(commit));
-   BlockingProposer.propose(local.group(), local.leadership(), LogEntry.newBuilder().setMutation(mutation));
+  void a_block_that_is_not_uploaded_yet_is_read_from_its_row() throws Exception {
+    ByteString data = ByteString.copyFromUtf8("not stored");
+    long slice = SliceId.of(new SessionId(1), ++slices).value();
+    Extent.Builder extent =
+        Extent.newBuilder().setSlice(slice).setLength(LENGTH).setSliceLength(LENGTH);
+    CommitExtents.Builder commit =
+        CommitExtents.newBuilder()
+            .setInode(FILE.value())
+            .addChunks(ChunkExtents.newBuilder().addExtents(extent))
+            .addInlineBlocks(InlineBlocks.of(slice, data));
+    Mutation.Builder mutation =
+        Mutation.newBuilder()
+            .setFileSystem(LocalGroup.FILE_SYSTEM)
+            .setSmallWritesEpoch(1)
+            .addEffects(Effect.newBuilder().setCommitExtents(commit));
+    BlockingProposer.propose(
+        local.group(), local.leadership(), LogEntry.newBuilder().setMutation(mutation));
 
-   compact();
+    compact();
 
-   assertThat(inUse()).hasSize(1);
-   ByteBuffer start = ByteBuffer.allocate(LENGTH);
-   bucket.get(inUse().iterator().next(), ChunkCompactor.EXTENTS_MIN * LENGTH, 0, LENGTH, List.of(start));
-   assertThat(start.array()).isEqualTo(data.toByteArray());
- }
+    assertThat(inUse()).hasSize(1);
+    ByteBuffer start = ByteBuffer.allocate(LENGTH);
+    bucket.get(
+        inUse().iterator().next(), ChunkCompactor.EXTENTS_MIN * LENGTH, 0, LENGTH, List.of(start));
+    assertThat(start.array()).isEqualTo(data.toByteArray());
+  }
 
- private void truncate(int length) throws Exception {
+  private void truncate(int length) throws Exception {
     local.apply(
         Effect.newBuilder()
             .setSetAttributes(SetAttributes.newBuilder().setInode(FILE.value()).setLength(length)));
