@@ -11,7 +11,7 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.SmallWritePolicy;
-import io.curvefs.client.file.prefetch.CodePrefetcher;
+import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -138,9 +138,9 @@ final class MountMetricsRegistrar {
     gauge("curvefs.memcached.usable.bytes", sum.apply(MemcachedServerCapacity::usableBytes));
   }
 
-  void register(CodePrefetcher code) {
-    counter("curvefs.cache.code.prefetched", code::prefetchedFiles);
-    counter("curvefs.cache.code.used", code::usedFiles);
+  void register(DirectoryPrefetcher directories) {
+    counter("curvefs.cache.directory.prefetched", directories::prefetchedFiles);
+    counter("curvefs.cache.directory.used", directories::usedFiles);
   }
 
   private void tier(String name, Supplier<TierStatistics> tier) {

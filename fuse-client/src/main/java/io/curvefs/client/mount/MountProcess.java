@@ -227,7 +227,7 @@ public final class MountProcess implements AutoCloseable {
       MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
       statistics.register(writeBuffer, vfs, accessLog);
       statistics.register(data.backlog(), options.writeback());
-      statistics.register(data.siblings().code());
+      statistics.register(data.siblings().directories());
       this.fuse =
           new JnrFuseMount(
               this.mountPoint,

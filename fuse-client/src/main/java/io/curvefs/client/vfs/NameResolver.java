@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.file.prefetch.CodePrefetcher;
+import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -60,7 +60,7 @@ public final class NameResolver {
 
   private final NamespaceClient namespace;
   private final AttributeSource source;
-  private final CodePrefetcher code;
+  private final DirectoryPrefetcher code;
   private final InodeId root;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
@@ -85,7 +85,7 @@ public final class NameResolver {
   }
 
   NameResolver(
-      NamespaceClient namespace, AttributeSource source, CodePrefetcher code, InodeId root) {
+      NamespaceClient namespace, AttributeSource source, DirectoryPrefetcher code, InodeId root) {
     this.namespace = namespace;
     this.source = source;
     this.code = code;

@@ -52,7 +52,8 @@ public final class Vfs {
     this.kernelCache = kernelCache;
     this.quotas = new QuotaEnforcer(namespace, files);
     this.attributes = new AttributeOperations(namespace, files, quotas, kernelCache, options);
-    this.paths = new NameResolver(namespace, attributes::get, siblings.code(), options.root());
+    this.paths =
+        new NameResolver(namespace, attributes::get, siblings.directories(), options.root());
     this.entries = new EntryOperations(namespace, paths, files, quotas, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
     this.handles = new HandleOperations(namespace, files, entries, locks, kernelCache, options);

@@ -52,8 +52,8 @@ final class MetricHelpTexts {
       curvefs.cache.loads Blocks and ranges loaded from the object store.
       curvefs.cache.prefetches Blocks whose read-ahead began.
       curvefs.cache.prefetches.dropped Blocks not read ahead for lack of threads or memory.
-      curvefs.cache.code.prefetched Code files requested ahead of their first read.
-      curvefs.cache.code.used Prefetched code files that were then read.
+      curvefs.cache.directory.prefetched Files of small directories requested ahead of their first read.
+      curvefs.cache.directory.used Prefetched files that were then read.
       curvefs.cache.leases.acquired Download leases that this mount took in memcached.
       curvefs.cache.leases.waits Waits for a block that another host was downloading.
       curvefs.cache.leases.wait.seconds Total duration of the waits for other hosts' downloads.

@@ -18,9 +18,9 @@ import java.util.function.Consumer;
 
 /**
  * Prefetches the next small files while a directory is read file by file in listing order: first
- * their extents in one request, then their blocks. Code is also prefetched in other orders, by
- * {@link CodePrefetcher}. Best effort: prefetches that fail or overflow the queue are dropped.
- * Thread-safe, and never blocks its callers.
+ * their extents in one request, then their blocks. Small directories are also prefetched in other
+ * orders, by {@link DirectoryPrefetcher}. Best effort: prefetches that fail or overflow the queue
+ * are dropped. Thread-safe, and never blocks its callers.
  */
 public final class SiblingReadAhead implements AutoCloseable {
   private static final int THREADS = 2;
@@ -29,7 +29,7 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final NamespaceClient namespace;
   private final Consumer<FileChunks> fetch;
   private final ThreadPoolExecutor threads;
-  private final CodePrefetcher code;
+  private final DirectoryPrefetcher directories;
 
   @GuardedBy("this")
   private final SiblingReadPredictor order = new SiblingReadPredictor();
@@ -50,11 +50,11 @@ public final class SiblingReadAhead implements AutoCloseable {
             new DefaultThreadFactory("sibling-ahead", true),
             new ThreadPoolExecutor.DiscardPolicy());
     threads.allowCoreThreadTimeOut(true);
-    this.code = new CodePrefetcher(namespace, fetch, threads, System::nanoTime);
+    this.directories = new DirectoryPrefetcher(namespace, fetch, threads, System::nanoTime);
   }
 
-  public CodePrefetcher code() {
-    return code;
+  public DirectoryPrefetcher directories() {
+    return directories;
   }
 
   /**
@@ -68,7 +68,7 @@ public final class SiblingReadAhead implements AutoCloseable {
     }
     for (DirectoryEntry entry : entries) {
       if (entry.getDentry().getType() == FileType.REGULAR) {
-        code.onName(directory, entry.getName(), new InodeId(entry.getDentry().getChild()));
+        directories.onName(directory, entry.getName(), new InodeId(entry.getDentry().getChild()));
       }
     }
     long[] inodes =
@@ -85,16 +85,17 @@ public final class SiblingReadAhead implements AutoCloseable {
    * Records the start of a read of a file. Not called for an open alone, because a reopened file
    * may be entirely in the kernel's page cache.
    *
-   * @param isCold whether the file's data is in no local cache; asked only at the first read of
-   *     code
+   * @param isCold whether the file's data is in no local cache; asked only if that would start a
+   *     prefetch
    */
   public void onRead(InodeId inode, BooleanSupplier isCold) {
-    code.onRead(inode, isCold);
+    directories.onRead(inode, isCold);
     List<Long> next;
     synchronized (this) {
       next = order.onRead(inode.value(), this::knownLength);
     }
     if (!next.isEmpty()) {
+      directories.onListingOrder(inode);
       threads.execute(() -> fetch(next));
     }
   }

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
-class CodePrefetcherTest {
+class DirectoryPrefetcherTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final int MIB = 1 << 20;
   private static LocalCluster cluster;
@@ -44,7 +44,7 @@ class CodePrefetcherTest {
   private long nanos;
 
   /** Runs its tasks in the calling thread, and only records the files that it fetches. */
-  private CodePrefetcher prefetcher;
+  private DirectoryPrefetcher prefetcher;
 
   @BeforeAll
   static void startCluster(@TempDir Path directory) throws IOException {
@@ -63,7 +63,7 @@ class CodePrefetcherTest {
     writer = new LocalMount(cluster, fileSystem);
     reader = new LocalMount(cluster, fileSystem);
     prefetcher =
-        new CodePrefetcher(
+        new DirectoryPrefetcher(
             reader.namespace,
             file -> fetched.add(new InodeId(file.getInode().getId())),
             Runnable::run,
@@ -141,8 +141,8 @@ class CodePrefetcherTest {
       readPage(file, 0);
     }
     assertThat(reader.cacheStatistics().sourceLoads()).isEqualTo(20);
-    assertThat(reader.data.siblings().code().prefetchedFiles()).isEqualTo(19);
-    assertThat(reader.data.siblings().code().usedFiles()).isEqualTo(19);
+    assertThat(reader.data.siblings().directories().prefetchedFiles()).isEqualTo(19);
+    assertThat(reader.data.siblings().directories().usedFiles()).isEqualTo(19);
   }
 
   @Test
@@ -197,26 +197,43 @@ class CodePrefetcherTest {
     assertThat(coldReads(directories.get(2).subList(0, 1))).isOne();
     assertThat(prefetcher.prefetchedFiles()).isEqualTo(6);
 
-    nanos += CodePrefetcher.PERIOD.toNanos() + 1;
+    nanos += DirectoryPrefetcher.PERIOD.toNanos() + 1;
     assertThat(coldReads(directories.get(3).subList(0, 1))).isOne();
     assertThat(prefetcher.prefetchedFiles()).isEqualTo(9);
   }
 
   @Test
   void a_large_library_is_not_fetched() throws Exception {
-    assertThat(coldReads(write(InodeId.ROOT, ".so", 2, CodeKind.LIBRARY.bytesMax, 1))).isEqualTo(2);
+    assertThat(coldReads(write(InodeId.ROOT, ".so", 2, PrefetchKind.LIBRARY.bytesMax, 1)))
+        .isEqualTo(2);
+    assertThat(fetched).isEmpty();
+  }
+
+  @Test
+  void a_run_of_reads_fetches_the_rest_of_a_directory_of_any_files() throws Exception {
+    List<TestFile> files = new ArrayList<>(write(InodeId.ROOT, ".json", 30, 100));
+    Collections.shuffle(files, new Random(1));
+
+    assertThat(coldReads(files)).isEqualTo(DirectoryRunDetector.RUN_FILES);
+    assertThat(fetched).hasSize(30 - DirectoryRunDetector.RUN_FILES);
+    assertThat(reader.requests("LIST_DIRECTORY")).isOne();
+  }
+
+  @Test
+  void a_shuffled_tenth_of_small_class_directories_prefetches_nothing() throws Exception {
+    List<TestFile> images = new ArrayList<>();
+    for (int i = 0; i < 5; i++) {
+      images.addAll(write(mkdir(InodeId.ROOT, "class" + i), ".jpg", 80, 100));
+    }
+    Collections.shuffle(images, new Random(1));
+
+    assertThat(coldReads(images.subList(0, 40))).isEqualTo(40);
     assertThat(fetched).isEmpty();
   }
 
   /** The images have equal lengths, so files stand for bytes. */
   @Test
   void a_shuffled_tenth_of_an_image_dataset_fetches_at_most_a_fifth_more() throws Exception {
-    for (String suffix : List.of(".jpg", ".JPEG", ".png", ".txt", ".json", ".xml", ".1", "")) {
-      assertThat(coldReads(write(InodeId.ROOT, suffix, 3, 100))).isEqualTo(3);
-    }
-    assertThat(fetched).isEmpty();
-    assertThat(reader.requests("LIST_DIRECTORY")).isZero();
-
     for (int perClass : new int[] {20, 50, 250, 1300}) {
       for (int seed = 0; seed < 10; seed++) {
         SiblingReadPredictor order = new SiblingReadPredictor();

@@ -24,16 +24,16 @@ import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 
 /**
- * Prefetches code, which is read in no predictable order. A cold read fetches the files of the same
- * {@link CodeKind} in its directory, and a read of a prefetched source file fetches those in the
- * subdirectories. A shared library is fetched whole, because its page faults are serial.
+ * Prefetches small directories that are read in no predictable order. A cold read of code fetches
+ * the files of the same {@link PrefetchKind} in its directory, and a read of a prefetched source
+ * file fetches those in the subdirectories. A shared library is fetched whole, because its page
+ * faults are serial. Other files are fetched only after a run of reads in their directory.
  *
  * <p>Invariant: for each kind and {@link #PERIOD}, listings and unread files cost at most {@link
- * #CREDIT_BYTES} more than the prefetched files that were read. Thread-safe.
+ * PrefetchKind#creditBytes} more than the prefetched files that were read. Thread-safe.
  */
-public final class CodePrefetcher {
+public final class DirectoryPrefetcher {
   static final Duration PERIOD = Duration.ofMinutes(10);
-  static final long CREDIT_BYTES = 64 << 20;
 
   /** The cost of a listing and the minimum cost of a file, so that credit also bounds requests. */
   static final long REQUEST_BYTES = 64 << 10;
@@ -49,7 +49,7 @@ public final class CodePrefetcher {
   private static final ByteString PYCACHE = ByteString.copyFromUtf8("__pycache__");
 
   /** The files of one kind in one directory. */
-  private record FileGroup(InodeId directory, CodeKind kind) {}
+  private record FileGroup(InodeId directory, PrefetchKind kind) {}
 
   private static final class TrackedFile {
     final FileGroup group;
@@ -64,15 +64,21 @@ public final class CodePrefetcher {
   }
 
   private static final class Budget {
-    final AtomicLong credit = new AtomicLong(CREDIT_BYTES);
+    final long creditMax;
+    final AtomicLong credit;
     final AtomicBoolean hadColdRead = new AtomicBoolean();
+
+    Budget(PrefetchKind kind) {
+      creditMax = kind.creditBytes;
+      credit = new AtomicLong(creditMax);
+    }
 
     boolean trySpend(long cost) {
       return credit.getAndUpdate(left -> left >= cost ? left - cost : left) >= cost;
     }
 
     void earn(long bytes) {
-      credit.updateAndGet(left -> Math.min(CREDIT_BYTES, left + bytes));
+      credit.updateAndGet(left -> Math.min(creditMax, left + bytes));
     }
   }
 
@@ -80,15 +86,16 @@ public final class CodePrefetcher {
   private final Consumer<FileChunks> fetch;
   private final Executor background;
   private final Cache<InodeId, TrackedFile> files;
-  private final Cache<CodeKind, Budget> budgets;
+  private final Cache<PrefetchKind, Budget> budgets;
 
   /** The groups that were listed, each with the subdirectories that are still to be visited. */
   private final Cache<FileGroup, List<InodeId>> visited;
 
+  private final DirectoryRunDetector runs = new DirectoryRunDetector();
   private final LongAdder prefetched = new LongAdder();
   private final LongAdder used = new LongAdder();
 
-  CodePrefetcher(
+  DirectoryPrefetcher(
       NamespaceClient namespace,
       Consumer<FileChunks> fetch,
       Executor background,
@@ -120,8 +127,10 @@ public final class CodePrefetcher {
 
   /** Records a name of a regular file, because an inode knows neither its name nor its parent. */
   public void onName(InodeId directory, ByteString name, InodeId inode) {
-    CodeKind kind = CodeKind.of(name);
-    if (kind != null && files.getIfPresent(inode) == null) {
+    PrefetchKind kind = PrefetchKind.of(name);
+    if (kind == PrefetchKind.OTHER) {
+      runs.onName(directory, inode);
+    } else if (files.getIfPresent(inode) == null) {
       files.asMap().putIfAbsent(inode, new TrackedFile(new FileGroup(directory, kind)));
     }
   }
@@ -129,7 +138,11 @@ public final class CodePrefetcher {
   /** See {@link SiblingReadAhead#onRead}. */
   void onRead(InodeId inode, BooleanSupplier isCold) {
     TrackedFile file = files.getIfPresent(inode);
-    if (file == null || file.wasRead.get() || file.wasRead.getAndSet(true)) {
+    if (file == null) {
+      onOtherRead(inode, isCold);
+      return;
+    }
+    if (file.wasRead.get() || file.wasRead.getAndSet(true)) {
       return;
     }
     FileGroup group = file.group;
@@ -141,20 +154,42 @@ public final class CodePrefetcher {
         background.execute(() -> visitAll(subdirectories, group.kind));
       }
     } else if (isCold.getAsBoolean()) {
-      if (group.kind == CodeKind.LIBRARY) {
+      if (group.kind == PrefetchKind.LIBRARY) {
         background.execute(() -> smallFiles(List.of(inode), group.kind).forEach(fetch));
       }
       // A single source file, such as a script, does not predict further reads.
       boolean predictsMore =
-          group.kind != CodeKind.SOURCE || budget(group).hadColdRead.getAndSet(true);
+          group.kind != PrefetchKind.SOURCE || budget(group).hadColdRead.getAndSet(true);
       if (predictsMore && visited.getIfPresent(group) == null) {
         background.execute(() -> prefetch(group, list(group)));
       }
     }
   }
 
+  private void onOtherRead(InodeId inode, BooleanSupplier isCold) {
+    DirectoryRunDetector.Run run = runs.onRead(inode);
+    if (run == null) {
+      return;
+    }
+    FileGroup group = new FileGroup(run.directory(), PrefetchKind.OTHER);
+    if (visited.getIfPresent(group) == null && isCold.getAsBoolean()) {
+      background.execute(
+          () ->
+              prefetch(
+                  group, list(group).stream().filter(id -> !run.files().contains(id)).toList()));
+    }
+  }
+
+  /** Leaves a file's directory to the prefetching in listing order, which is already active. */
+  void onListingOrder(InodeId inode) {
+    InodeId directory = runs.directoryOf(inode);
+    if (directory != null) {
+      visited.put(new FileGroup(directory, PrefetchKind.OTHER), List.of());
+    }
+  }
+
   private Budget budget(FileGroup group) {
-    return budgets.get(group.kind, kind -> new Budget());
+    return budgets.get(group.kind, Budget::new);
   }
 
   private List<InodeId> takeSubdirectories(FileGroup group) {
@@ -163,7 +198,7 @@ public final class CodePrefetcher {
   }
 
   /** Prefetches directories, and descends through those without code, such as src/main. */
-  private void visitAll(List<InodeId> directories, CodeKind kind) {
+  private void visitAll(List<InodeId> directories, PrefetchKind kind) {
     Deque<InodeId> waiting = new ArrayDeque<>(directories);
     for (int i = 0; i < SUBDIRECTORIES_MAX && !waiting.isEmpty(); i++) {
       FileGroup group = new FileGroup(waiting.remove(), kind);
@@ -197,7 +232,7 @@ public final class CodePrefetcher {
     for (DirectoryEntry entry : page.entries()) {
       ByteString name = entry.getName();
       FileType type = entry.getDentry().getType();
-      if (type == FileType.REGULAR && CodeKind.of(name) == group.kind) {
+      if (type == FileType.REGULAR && PrefetchKind.of(name) == group.kind) {
         members.add(new InodeId(entry.getDentry().getChild()));
       } else if (type == FileType.DIRECTORY && name.byteAt(0) != '.' && !name.equals(PYCACHE)) {
         subdirectories.add(new InodeId(entry.getDentry().getChild()));
@@ -206,7 +241,7 @@ public final class CodePrefetcher {
     if (!page.last() || members.size() > FILES_MAX) {
       return List.of();
     }
-    if (group.kind == CodeKind.SOURCE && subdirectories.size() <= SUBDIRECTORIES_MAX) {
+    if (group.kind == PrefetchKind.SOURCE && subdirectories.size() <= SUBDIRECTORIES_MAX) {
       visited.put(group, subdirectories);
     }
     return members;
@@ -226,7 +261,7 @@ public final class CodePrefetcher {
   }
 
   /** Fetches the extents of the files that are neither empty nor too long for their kind. */
-  private List<FileChunks> smallFiles(List<InodeId> inodes, CodeKind kind) {
+  private List<FileChunks> smallFiles(List<InodeId> inodes, PrefetchKind kind) {
     if (inodes.isEmpty()) {
       return List.of();
     }

@@ -4,13 +4,16 @@ import com.google.protobuf.ByteString;
 import java.util.Arrays;
 import java.util.Set;
 import java.util.stream.Collectors;
-import org.jspecify.annotations.Nullable;
 
 /** Kinds of files that programs read together, recognized by their names. */
-enum CodeKind {
-  SOURCE(SiblingReadPredictor.SMALL_BYTES_MAX),
-  BYTECODE(SiblingReadPredictor.SMALL_BYTES_MAX),
-  LIBRARY(32 << 20);
+enum PrefetchKind {
+  SOURCE(SiblingReadPredictor.SMALL_BYTES_MAX, 64 << 20),
+  BYTECODE(SiblingReadPredictor.SMALL_BYTES_MAX, 64 << 20),
+  LIBRARY(32 << 20, 64 << 20),
+  /**
+   * Anything but code. It may be a sample of a dataset, so little is prefetched without success.
+   */
+  OTHER(128 << 10, 4 << 20);
 
   /** Omits txt, json, xml and csv, in which datasets store their samples and labels. */
   private static final Set<ByteString> SOURCE_SUFFIXES =
@@ -24,7 +27,11 @@ enum CodeKind {
   /** Longer files are not prefetched. */
   final long bytesMax;
 
-  CodeKind(long bytesMax) {
+  /** The initial and the maximum credit. */
+  final long creditBytes;
+
+  PrefetchKind(long bytesMax, long creditBytes) {
+    this.creditBytes = creditBytes;
     this.bytesMax = bytesMax;
   }
 
@@ -34,8 +41,7 @@ enum CodeKind {
         .collect(Collectors.toUnmodifiableSet());
   }
 
-  /** Returns the kind of a file, or null if it is not code. */
-  static @Nullable CodeKind of(ByteString name) {
+  static PrefetchKind of(ByteString name) {
     int end = name.size();
     boolean isNumber = true;
     for (int at = end - 1; at > 0; at--) {
@@ -48,16 +54,16 @@ enum CodeKind {
         return ofSuffix(name.substring(at + 1, end));
       }
     }
-    return null;
+    return OTHER;
   }
 
-  private static @Nullable CodeKind ofSuffix(ByteString suffix) {
+  private static PrefetchKind ofSuffix(ByteString suffix) {
     if (SOURCE_SUFFIXES.contains(suffix)) {
       return SOURCE;
     }
     if (BYTECODE_SUFFIXES.contains(suffix)) {
       return BYTECODE;
     }
-    return suffix.equals(LIBRARY_SUFFIX) ? LIBRARY : null;
+    return suffix.equals(LIBRARY_SUFFIX) ? LIBRARY : OTHER;
   }
 }
