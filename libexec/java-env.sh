@@ -234,9 +234,10 @@ curvefs_java() {
   if [ -n "$CURVEFS_TMP" ]; then
     flags+=(-Djava.io.tmpdir="$CURVEFS_TMP")
   fi
-  # Without this copy, jffi unpacks its library into the temporary directory, which may be full.
+  # Without these copies, jffi and Netty unpack their libraries into the temporary directory, which may be full.
+  # The JVM appends to sun.boot.library.path, whereas java.library.path would be replaced.
   if [ -d "$CURVEFS_LIB/jni" ]; then
-    flags+=(-Djffi.boot.library.path="$CURVEFS_LIB/jni")
+    flags+=(-Djffi.boot.library.path="$CURVEFS_LIB/jni" -Dsun.boot.library.path="$CURVEFS_LIB/jni/boringssl")
   fi
   if [ -n "${CURVEFS_START_DIRECTORY:-}" ]; then
     flags+=(-Duser.dir="$CURVEFS_START_DIRECTORY")

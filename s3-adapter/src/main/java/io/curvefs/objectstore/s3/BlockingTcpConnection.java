@@ -2,11 +2,9 @@ package io.curvefs.objectstore.s3;
 
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
 import java.net.ConnectException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.StandardSocketOptions;
 import java.nio.ByteBuffer;
@@ -15,16 +13,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeoutException;
-import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLParameters;
-import javax.net.ssl.SSLSocket;
-import javax.net.ssl.SSLSocketFactory;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A blocking TCP connection with optional TLS. Without TLS, it transfers buffers without copying.
- * Used by one thread at a time, but another thread may abort it, which is how a blocked write times
- * out.
+ * A blocking TCP connection with optional TLS. Used and closed by one thread at a time, but another
+ * thread may abort it, which is how a blocked write times out. An abort closes only the socket, so
+ * the memory of TLS is never freed while it is in use.
  */
 final class BlockingTcpConnection {
   /**
@@ -46,18 +40,13 @@ final class BlockingTcpConnection {
 
   private static final int CONNECT_TIMEOUTS_MAX = 2;
 
-  /** TLS needs heap arrays; one per thread is enough. */
-  private static final ThreadLocal<byte[]> CHUNK =
-      ThreadLocal.withInitial(() -> new byte[PIECE_BYTES]);
-
   private volatile SocketChannel channel = SocketChannel.open();
 
-  /** The TLS layer over the channel. */
-  private @Nullable SSLSocket tls;
+  /** The top layer. */
+  private Transport transport = new TcpTransport();
 
-  private InputStream in = InputStream.nullInputStream();
-  private OutputStream out = OutputStream.nullOutputStream();
-
+  private final InputStream in = new TransportInputStream();
+  private boolean hasReadTimeout;
   private @Nullable InetAddress address;
   private int piecesPerWrite = PIECES_MAX;
 
@@ -97,7 +86,7 @@ final class BlockingTcpConnection {
     if (abortReason == null) {
       abortReason = why;
     }
-    close();
+    closeSocket();
   }
 
   /** Returns the abort reason if the connection was aborted, otherwise the observed exception. */
@@ -127,7 +116,6 @@ final class BlockingTcpConnection {
       try {
         channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
         channel.socket().connect(new InetSocketAddress(next, port), millis(perAddress));
-        use(channel.socket());
         return;
       } catch (SocketTimeoutException e) {
         last = new ConnectException("no connection to " + next + " within " + perAddress);
@@ -162,43 +150,20 @@ final class BlockingTcpConnection {
   }
 
   /** Layers TLS over the current connection and verifies the server's host name. */
-  void startTls(SSLContext context, String host, int port) throws IOException {
-    SSLSocketFactory factory = context.getSocketFactory();
-    Socket below = tls == null ? channel.socket() : tls;
-    SSLSocket layer = (SSLSocket) factory.createSocket(below, host, port, true);
-    SSLParameters parameters = layer.getSSLParameters();
-    parameters.setEndpointIdentificationAlgorithm("HTTPS");
-    layer.setSSLParameters(parameters);
-    layer.startHandshake();
-    tls = layer;
-    use(layer);
+  void startTls(TlsProvider provider, CaBundle trusted, String host, int port) throws IOException {
+    transport = provider.connect(transport, trusted, host, port);
   }
 
-  private void use(Socket socket) throws IOException {
-    in = new ProgressTrackingStream(socket.getInputStream());
-    out = socket.getOutputStream();
-  }
-
-  /** Records the time of each read, for stall detection. */
-  private final class ProgressTrackingStream extends InputStream {
-    private final InputStream from;
-
-    ProgressTrackingStream(InputStream from) {
-      this.from = from;
-    }
-
+  private final class TransportInputStream extends InputStream {
     @Override
     public int read() throws IOException {
-      int next = from.read();
-      lastProgressNanos = System.nanoTime();
-      return next;
+      byte[] one = new byte[1];
+      return read(one, 0, 1) < 0 ? -1 : Byte.toUnsignedInt(one[0]);
     }
 
     @Override
     public int read(byte[] into, int offset, int length) throws IOException {
-      int count = from.read(into, offset, length);
-      lastProgressNanos = System.nanoTime();
-      return count;
+      return length == 0 ? 0 : transport.read(ByteBuffer.wrap(into, offset, length));
     }
   }
 
@@ -208,7 +173,8 @@ final class BlockingTcpConnection {
 
   /** Sets the timeout for subsequent reads; zero means no timeout. */
   void setReadTimeout(Duration wait) throws IOException {
-    (tls == null ? channel.socket() : tls).setSoTimeout(Math.toIntExact(wait.toMillis()));
+    hasReadTimeout = !wait.isZero();
+    channel.socket().setSoTimeout(Math.toIntExact(wait.toMillis()));
   }
 
   /**
@@ -217,16 +183,7 @@ final class BlockingTcpConnection {
    * @return the number of bytes read; -1 if the peer has closed the connection
    */
   int read(ByteBuffer into) throws IOException {
-    int count;
-    if (tls == null) {
-      count = channel.read(into);
-    } else {
-      byte[] chunk = CHUNK.get();
-      count = in.read(chunk, 0, Math.min(chunk.length, into.remaining()));
-      into.put(chunk, 0, Math.max(0, count));
-    }
-    lastProgressNanos = System.nanoTime();
-    return count;
+    return transport.read(into);
   }
 
   /**
@@ -234,20 +191,48 @@ final class BlockingTcpConnection {
    * remaining.
    */
   long read(ByteBuffer[] into, int first, int count) throws IOException {
-    if (tls != null) {
-      return read(into[first]);
-    }
-    long bytes = channel.read(into, first, count);
-    lastProgressNanos = System.nanoTime();
-    return bytes;
+    return transport.read(into, first, count);
   }
 
   /** Sends the remaining bytes of all buffers without changing their positions. */
   void write(List<ByteBuffer> buffers) throws IOException {
-    if (tls != null) {
-      writeChunks(buffers);
-      return;
+    transport.write(buffers);
+  }
+
+  /** Transfers direct buffers without copying, and records the progress. */
+  private final class TcpTransport implements Transport {
+    @Override
+    public long read(ByteBuffer[] into, int first, int count) throws IOException {
+      long bytes;
+      if (hasReadTimeout) {
+        bytes = readWithTimeout(into[first]);
+      } else {
+        bytes = count == 1 ? channel.read(into[first]) : channel.read(into, first, count);
+      }
+      lastProgressNanos = System.nanoTime();
+      return bytes;
     }
+
+    /** Only the socket's stream obeys the timeout. */
+    private int readWithTimeout(ByteBuffer into) throws IOException {
+      byte[] bytes = new byte[Math.min(into.remaining(), PIECE_BYTES)];
+      int count = channel.socket().getInputStream().read(bytes);
+      into.put(bytes, 0, Math.max(0, count));
+      return count;
+    }
+
+    @Override
+    public void write(List<ByteBuffer> buffers) throws IOException {
+      writeInPieces(buffers);
+    }
+
+    @Override
+    public void close() {
+      closeSocket();
+    }
+  }
+
+  private void writeInPieces(List<ByteBuffer> buffers) throws IOException {
     List<ByteBuffer> split = new ArrayList<>();
     for (ByteBuffer buffer : buffers) {
       for (int at = buffer.position(); at < buffer.limit(); at += PIECE_BYTES) {
@@ -269,29 +254,6 @@ final class BlockingTcpConnection {
     }
   }
 
-  private void writeChunks(List<ByteBuffer> buffers) throws IOException {
-    byte[] chunk = CHUNK.get();
-    int filled = 0;
-    for (ByteBuffer buffer : buffers) {
-      ByteBuffer rest = buffer.duplicate();
-      while (rest.hasRemaining()) {
-        int count = Math.min(rest.remaining(), chunk.length - filled);
-        rest.get(chunk, filled, count);
-        filled += count;
-        if (filled == chunk.length) {
-          writeChunk(chunk, filled);
-          filled = 0;
-        }
-      }
-    }
-    writeChunk(chunk, filled);
-  }
-
-  private void writeChunk(byte[] chunk, int length) throws IOException {
-    out.write(chunk, 0, length);
-    lastProgressNanos = System.nanoTime();
-  }
-
   /** Whether the connection has not been closed locally. */
   boolean isOpen() {
     return channel.isOpen();
@@ -300,26 +262,21 @@ final class BlockingTcpConnection {
   /** Whether the peer has closed the connection or sent unsolicited data. */
   boolean isStale() {
     try {
-      if (tls == null) {
-        channel.configureBlocking(false);
-        int count = channel.read(ByteBuffer.allocate(1));
-        channel.configureBlocking(true);
-        return count != 0;
-      }
-      setReadTimeout(Duration.ofMillis(1));
-      try {
-        in.read();
-        return true;
-      } catch (SocketTimeoutException e) {
-        setReadTimeout(Duration.ZERO);
-        return false;
-      }
+      channel.configureBlocking(false);
+      int count = transport.read(ByteBuffer.allocate(1));
+      channel.configureBlocking(true);
+      return count != 0;
     } catch (IOException e) {
       return true;
     }
   }
 
+  /** Frees the connection's resources. Its user must call this after an abort, too. */
   void close() {
+    transport.close();
+  }
+
+  private void closeSocket() {
     try {
       channel.close();
     } catch (IOException e) {

@@ -1,13 +1,13 @@
 package io.curvefs.objectstore.s3;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.netty.handler.ssl.SslContext;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
-import java.security.NoSuchAlgorithmException;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
@@ -36,13 +36,17 @@ final class CaBundle {
 
   static final CaBundle OF_PROCESS = new CaBundle(System.getenv(), Path.of(DEFAULT_FILE));
 
-  private record Trust(TrustManagerFactory managers, SSLContext context) {}
-
   private final String named;
   private final Path defaultFile;
 
   @GuardedBy("this")
-  private @Nullable Trust loaded;
+  private @Nullable TrustManagerFactory loaded;
+
+  @GuardedBy("this")
+  private @Nullable SSLContext context;
+
+  @GuardedBy("this")
+  private @Nullable SslContext nativeContext;
 
   /** Reads nothing yet. The default file is used if it exists and the environment names none. */
   CaBundle(Map<String, String> environment, Path defaultFile) {
@@ -50,23 +54,37 @@ final class CaBundle {
     this.defaultFile = defaultFile;
   }
 
-  /** Returns the context for a new connection. */
-  SSLContext context() throws SSLException {
-    Trust trust = trust();
-    if (trust != null) {
-      return trust.context();
+  /** Returns the BoringSSL context for a new connection. */
+  synchronized SslContext nativeContext() throws SSLException {
+    TrustManagerFactory trust = trust();
+    if (nativeContext == null) {
+      nativeContext = TlsProvider.newNativeContext(trust);
     }
+    return nativeContext;
+  }
+
+  /** Returns the JDK's context for a new connection. */
+  synchronized SSLContext context() throws SSLException {
+    TrustManagerFactory trust = trust();
     try {
-      return SSLContext.getDefault();
-    } catch (NoSuchAlgorithmException e) {
+      if (trust == null) {
+        return SSLContext.getDefault();
+      }
+      if (context == null) {
+        SSLContext created = SSLContext.getInstance("TLS");
+        created.init(null, trust.getTrustManagers(), null);
+        context = created;
+      }
+      return context;
+    } catch (GeneralSecurityException e) {
       throw new IllegalStateException("cannot initialize TLS: check javax.net.ssl.trustStore", e);
     }
   }
 
   /** Returns the trust managers for the SDK; none if there is no file. */
   List<TrustManager> trustManagers() throws SSLException {
-    Trust trust = trust();
-    return trust == null ? List.of() : List.of(trust.managers().getTrustManagers());
+    TrustManagerFactory trust = trust();
+    return trust == null ? List.of() : List.of(trust.getTrustManagers());
   }
 
   /** Returns the file to read, which may not exist. */
@@ -74,11 +92,12 @@ final class CaBundle {
     return Path.of(System.getProperty(PROPERTY, named.isEmpty() ? defaultFile.toString() : named));
   }
 
-  private synchronized @Nullable Trust trust() throws SSLException {
+  private synchronized @Nullable TrustManagerFactory trust() throws SSLException {
     Path file = file();
     if (loaded == null && (!named.isEmpty() || Files.exists(file))) {
       try {
         loaded = load(file);
+        nativeContext = null; // it may have been created before the file existed
       } catch (IOException e) {
         throw new SSLException("the CA bundle " + file + " is missing or unreadable", e);
       } catch (GeneralSecurityException e) {
@@ -89,7 +108,7 @@ final class CaBundle {
     return loaded;
   }
 
-  private static Trust load(Path file) throws IOException, GeneralSecurityException {
+  private static TrustManagerFactory load(Path file) throws IOException, GeneralSecurityException {
     List<Certificate> certificates = new ArrayList<>();
     try (InputStream in = Files.newInputStream(file)) {
       certificates.addAll(CertificateFactory.getInstance("X.509").generateCertificates(in));
@@ -107,10 +126,7 @@ final class CaBundle {
     for (int i = 0; i < certificates.size(); i++) {
       store.setCertificateEntry("ca-" + i, certificates.get(i));
     }
-    TrustManagerFactory managers = managersOf(store);
-    SSLContext context = SSLContext.getInstance("TLS");
-    context.init(null, managers.getTrustManagers(), null);
-    return new Trust(managers, context);
+    return managersOf(store);
   }
 
   /** Returns the managers that trust a store, or for null the JDK's trust store. */

@@ -13,7 +13,11 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicBoolean;
+import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The connection pool for one service, optionally through a proxy. Callers are responsible for
@@ -32,6 +36,8 @@ final class HttpConnectionPool {
    */
   private static final Duration STALE_CHECK_AFTER = Duration.ofSeconds(1);
 
+  private static final Logger log = LoggerFactory.getLogger(HttpConnectionPool.class);
+
   private record IdleConnection(HttpConnection connection, long sinceNanos) {
     boolean isLongerThan(Duration duration) {
       return System.nanoTime() - sinceNanos > duration.toNanos();
@@ -49,6 +55,7 @@ final class HttpConnectionPool {
   private final Set<BlockingTcpConnection> busy = ConcurrentHashMap.newKeySet();
   private final EndpointAddressSelector addresses =
       new EndpointAddressSelector(ThreadLocalRandom.current().nextInt(1 << 16), System::nanoTime);
+  private final AtomicBoolean fallbackLogged = new AtomicBoolean();
   private volatile boolean closed;
 
   HttpConnectionPool(
@@ -83,15 +90,42 @@ final class HttpConnectionPool {
 
   /** Like {@link #acquire}, but always opens a new connection. */
   HttpConnection acquireNew(Duration timeLeft) throws IOException {
+    long deadline = System.nanoTime() + timeLeft.toNanos();
+    if (!(to.secure() || hasSecureProxy()) || TlsProvider.preferred() == TlsProvider.JDK) {
+      return acquireNew(TlsProvider.JDK, timeLeft);
+    }
+    try {
+      return acquireNew(TlsProvider.BORINGSSL, timeLeft);
+    } catch (SSLException e) {
+      // The JDK supports more key types and cipher suites, and explains failures better.
+      HttpConnection connection =
+          acquireNew(TlsProvider.JDK, Duration.ofNanos(deadline - System.nanoTime()));
+      if (!fallbackLogged.getAndSet(true)) {
+        log.info(
+            "a TLS handshake with {} failed with BoringSSL ({}) and succeeded with the JDK",
+            to.authority(),
+            e.getMessage());
+      }
+      return connection;
+    }
+  }
+
+  private boolean hasSecureProxy() {
+    return proxy != null && "https".equals(proxy.address().getScheme());
+  }
+
+  private HttpConnection acquireNew(TlsProvider tls, Duration timeLeft) throws IOException {
     BlockingTcpConnection wire = new BlockingTcpConnection();
     begin(wire, timeLeft);
     boolean open = false;
     try {
-      HttpConnection connection = open(wire);
+      HttpConnection connection = open(wire, tls);
       open = true;
       return connection;
     } catch (IOException e) {
-      failed(wire);
+      if (tls == TlsProvider.JDK || !(e instanceof SSLException)) { // else the JDK tries next
+        failed(wire);
+      }
       throw wire.cause(e);
     } finally {
       if (!open) {
@@ -134,7 +168,7 @@ final class HttpConnectionPool {
     }
   }
 
-  private HttpConnection open(BlockingTcpConnection wire) throws IOException {
+  private HttpConnection open(BlockingTcpConnection wire, TlsProvider tls) throws IOException {
     if (closed) {
       throw new IOException("the store is closed");
     }
@@ -144,15 +178,15 @@ final class HttpConnectionPool {
       String host = proxy.address().getHost();
       int port = proxy.address().getPort();
       wire.connect(host, port, limits.connectTimeout(), addresses);
-      if ("https".equals(proxy.address().getScheme())) {
-        wire.startTls(trusted.context(), host, port);
+      if (hasSecureProxy()) {
+        wire.startTls(tls, trusted, host, port);
       }
     }
     if (to.secure()) {
       if (proxy != null) {
         openTunnel(wire);
       }
-      wire.startTls(trusted.context(), to.host(), to.port());
+      wire.startTls(tls, trusted, to.host(), to.port());
     }
     return new HttpConnection(wire);
   }

@@ -164,6 +164,7 @@ class S3RefusalsTest {
   void https_to_a_plain_http_endpoint_is_unreachable() throws Exception {
     URI plain = URI.create(server.endpoint());
     // Loads the classes for TLS, which can take longer than the timeout of the calls below.
+    CaBundle.OF_PROCESS.nativeContext();
     try (SSLSocket socket =
         (SSLSocket) SSLSocketFactory.getDefault().createSocket(plain.getHost(), plain.getPort())) {
       assertThat(catchThrowableOfType(IOException.class, socket::startHandshake)).isNotNull();

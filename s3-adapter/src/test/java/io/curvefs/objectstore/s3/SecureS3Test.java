@@ -48,6 +48,8 @@ class SecureS3Test {
   /** Independent of the CA bundle that this host may have. */
   private CaBundle noBundle;
 
+  private CaBundle bundle;
+
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
     server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
@@ -57,6 +59,7 @@ class SecureS3Test {
         "-----BEGIN CERTIFICATE-----\n"
             + Base64.getMimeEncoder().encodeToString(keys.getCertificate("s3").getEncoded())
             + "\n-----END CERTIFICATE-----\n";
+    bundle = new CaBundle(Map.of(), Files.writeString(directory.resolve("ca.pem"), certificate));
     SSLContext context = context(keys);
     before = SSLContext.getDefault();
     SSLContext.setDefault(context);
@@ -119,7 +122,7 @@ class SecureS3Test {
   }
 
   private S3ObjectStore open(String host) {
-    return open(host, noBundle, S3ConnectionLimits.DEFAULTS);
+    return open(host, bundle, S3ConnectionLimits.DEFAULTS);
   }
 
   private S3ObjectStore open(String host, CaBundle trusted, S3ConnectionLimits limits) {
