@@ -6,7 +6,6 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -15,7 +14,11 @@ import java.util.concurrent.TimeUnit;
  * Shows a job's progress until it ends: a bar on a terminal, otherwise a line every few seconds.
  */
 final class WarmupProgressDisplay {
-  private static final ExponentialBackoff POLL_MILLIS = new ExponentialBackoff(20, 500);
+  private static final long POLL_MILLIS_MIN = 20;
+  private static final long POLL_MILLIS_MAX = 500;
+
+  /** Polling delays the end of the command by at most its duration divided by this number. */
+  private static final long POLL_DIVISOR = 50;
 
   /** Without a bar, the first progress line is printed after this time, which then doubles. */
   private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
@@ -29,7 +32,6 @@ final class WarmupProgressDisplay {
    */
   static WarmupJobStatus await(WarmupControlClient mount, int id, boolean quiet)
       throws IOException, InterruptedException {
-    long pause = POLL_MILLIS.first();
     boolean totalsPrinted = false;
     long began = System.nanoTime();
     long silence = SILENCE_NANOS;
@@ -69,8 +71,8 @@ final class WarmupProgressDisplay {
                       + WarmupStatusPrinter.failures(job)
                   : "curvefs: job " + id + waitingReason(job));
         }
-        TimeUnit.MILLISECONDS.sleep(pause);
-        pause = POLL_MILLIS.after(pause);
+        long pause = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began) / POLL_DIVISOR;
+        TimeUnit.MILLISECONDS.sleep(Math.min(POLL_MILLIS_MAX, Math.max(POLL_MILLIS_MIN, pause)));
       }
     } finally {
       bar.close();
