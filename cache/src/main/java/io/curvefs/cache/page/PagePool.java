@@ -92,7 +92,7 @@ public final class PagePool {
    *
    * @throws PagesExhaustedException on timeout, or if the pool is smaller than {@code count}
    */
-  BufferPage[] acquire(int count, Duration waitMax) throws IOException {
+  public BufferPage[] acquire(int count, Duration waitMax) throws IOException {
     if (count > capacity) {
       throw new PagesExhaustedException(
           count + " pages requested from a pool of " + capacity + ": raise the memory budget");
@@ -112,7 +112,7 @@ public final class PagePool {
     release(new BufferPage[] {page});
   }
 
-  void release(BufferPage[] pages) {
+  public void release(BufferPage[] pages) {
     for (BufferPage page : pages) {
       if (page.pool != this) {
         throw new IllegalStateException("page of another pool");

@@ -8,6 +8,7 @@ import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.LinkedHashSet;
@@ -136,17 +137,24 @@ public final class DirtyMemoryLimiter {
    *     could free pages has {@link #failed}
    */
   public Deque<BufferPage> acquire(int count) throws IOException {
-    reserve(count);
-    Deque<BufferPage> pages = new ArrayDeque<>(count);
+    if (!tryReserve(count)) {
+      reserve(count);
+    }
     try {
-      while (pages.size() < count) {
-        pages.push(pool.acquire(stallTimeout));
-      }
-      return pages;
+      return new ArrayDeque<>(Arrays.asList(pool.acquire(count, stallTimeout)));
     } catch (IOException e) {
-      release(pages, count);
+      handOver(count);
       throw e;
     }
+  }
+
+  /** Reserves pages if that needs neither a flush nor a wait. */
+  private synchronized boolean tryReserve(int count) {
+    if (isAboveDirtyThreshold() || !hasCapacity(count)) {
+      return false;
+    }
+    pagesUsed += count;
+    return true;
   }
 
   private void reserve(int count) throws ErrorCodeException {
@@ -264,12 +272,10 @@ public final class DirtyMemoryLimiter {
 
   /** Returns unneeded pages to the pool. */
   public void release(Collection<BufferPage> pages) {
-    release(pages, pages.size());
-  }
-
-  private void release(Collection<BufferPage> pages, int reserved) {
-    pages.forEach(pool::release);
-    handOver(reserved);
+    if (!pages.isEmpty()) {
+      pool.release(pages.toArray(BufferPage[]::new));
+      handOver(pages.size());
+    }
   }
 
   /** Stops accounting for pages whose ownership has passed to another component. */
