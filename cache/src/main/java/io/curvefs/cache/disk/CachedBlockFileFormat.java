@@ -2,7 +2,9 @@ package io.curvefs.cache.disk;
 
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.runtime.io.ChecksummedBuffers;
 import io.curvefs.runtime.io.Checksums;
+import io.curvefs.runtime.io.UnitChecksums;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
@@ -32,7 +34,7 @@ import java.util.UUID;
  */
 final class CachedBlockFileFormat {
   /** Content bytes covered by one checksum. Divides the page size. */
-  static final int CHECKSUM_UNIT_BYTES = 16 << 10;
+  static final int CHECKSUM_UNIT_BYTES = UnitChecksums.UNIT_BYTES;
 
   /**
    * Name of the attribute in the user namespace, see xattr(7). A short name leaves more inode space
@@ -100,10 +102,8 @@ final class CachedBlockFileFormat {
   /** Builds the tail for this content, ready to be written. */
   static ByteBuffer tail(UUID namespace, SliceBlockId id, List<ByteBuffer> content) {
     ByteBuffer tail = ByteBuffer.allocate(tailBytes(id));
-    for (ByteBuffer part : content) {
-      for (int at = part.position(); at < part.limit(); at += CHECKSUM_UNIT_BYTES) {
-        tail.putInt(checksum(part, at));
-      }
+    for (int checksum : ChecksummedBuffers.copyOf(content).checksums().units()) {
+      tail.putInt(checksum);
     }
     putFooter(tail, namespace, id);
     return tail.flip();

@@ -1,6 +1,8 @@
 package io.curvefs.cache.page;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -8,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Immutable, reference-counted data stored in pages. Created with one reference; releasing the last
@@ -34,6 +37,9 @@ public final class PagedBytes {
 
   private final int length;
   private final AtomicInteger references = new AtomicInteger(1);
+
+  /** From the download or upload of the content, if any. Set before it is published. */
+  private @Nullable UnitChecksums checksums;
 
   private PagedBytes(PagePool pool, BufferPage[] pages, int length) {
     this.pool = pool;
@@ -66,7 +72,9 @@ public final class PagedBytes {
       for (ByteBuffer part : content.contents) {
         into.add(part.duplicate());
       }
-      filler.fill(List.copyOf(into));
+      ChecksummedBuffers filled = ChecksummedBuffers.copyOf(into);
+      filler.fill(filled);
+      content.checksums = filled.knownChecksums();
       for (ByteBuffer part : into) {
         if (part.hasRemaining()) {
           throw new IOException("only part of " + length + " bytes was read");
@@ -93,6 +101,14 @@ public final class PagedBytes {
     return new PagedBytes(pool, pages.toArray(BufferPage[]::new), length);
   }
 
+  /** Like {@link #adopt(List, int)}, for content whose checksums may be known. */
+  public static PagedBytes adopt(
+      List<BufferPage> pages, int length, @Nullable UnitChecksums checksums) {
+    PagedBytes content = adopt(pages, length);
+    content.checksums = checksums;
+    return content;
+  }
+
   /** Bytes of content, 1 or more. */
   public int length() {
     return length;
@@ -105,7 +121,7 @@ public final class PagedBytes {
 
   /** Returns new read-only views of the content, in order. They must not be used after release. */
   public List<ByteBuffer> buffers() {
-    return buffers(0, length);
+    return new ChecksummedBuffers(buffers(0, length), checksums);
   }
 
   /** Returns new read-only views of a range, each starting at position 0. */

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ReadOnlyBufferException;
@@ -129,5 +131,22 @@ class PagedBytesTest {
     assertThatThrownBy(() -> PagedBytes.adopt(List.of(), 0))
         .isInstanceOf(IllegalArgumentException.class);
     pool.release(page);
+  }
+
+  @Test
+  void the_checksums_of_the_filler_are_not_computed_again() throws IOException {
+    UnitChecksums checksums = new UnitChecksums();
+    PagedBytes content =
+        PagedBytes.fill(
+            pool,
+            1,
+            Duration.ZERO,
+            into -> {
+              into.get(0).put((byte) 1);
+              ChecksummedBuffers.copyOf(into).setChecksums(checksums);
+            });
+
+    assertThat(ChecksummedBuffers.copyOf(content.buffers()).checksums()).isSameAs(checksums);
+    content.release();
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.nio.ByteBuffer;
 import java.util.Collection;
 import java.util.List;
@@ -49,7 +50,7 @@ final class ThrottledObjectStore implements ObjectStore {
     if (uploads.isUnlimited()) {
       return store.put(key, body);
     }
-    List<ByteBuffer> content = List.copyOf(body);
+    List<ByteBuffer> content = ChecksummedBuffers.copyOf(body);
     long bytes = content.stream().mapToLong(ByteBuffer::remaining).sum();
     CompletableFuture<Void> result = new CompletableFuture<>();
     try {

@@ -358,4 +358,29 @@ class DirtyDataTest extends WritebackFixture {
     assertThat(read(other, closed)).isEqualTo(content);
     assertThat(read(other, write("later", content))).as("written through").isEqualTo(content);
   }
+
+  @Test
+  void a_flush_commits_the_uploaded_blocks_while_a_later_upload_hangs() throws Exception {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(11, 8 * MIB);
+    objects.hold(Operation.PUT);
+    write(content, 0, 4 * MIB);
+    awaitThat("the first upload", () -> objects.held(Operation.PUT) == 1);
+    objects.release(Operation.PUT);
+    objects.hold(Operation.PUT);
+    write(content, 4 * MIB, content.length);
+    FutureTask<Void> fsync =
+        new FutureTask<>(
+            () -> {
+              mount.vfs.writes().flush(handle);
+              return null;
+            });
+    new Thread(fsync).start();
+
+    awaitThat("the first block", () -> other.namespace.freshAttributes(file).length() == 4 * MIB);
+    assertThat(fsync.isDone()).isFalse();
+    objects.release(Operation.PUT);
+    fsync.get();
+    assertClosesWith(content);
+  }
 }

@@ -1,9 +1,10 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import java.nio.ByteBuffer;
 import java.util.HexFormat;
 import java.util.List;
-import java.util.zip.CRC32C;
 
 /**
  * The CRC32C of a whole object, stored as 8 hex digits in the user metadata {@code
@@ -18,14 +19,10 @@ final class BodyChecksum {
 
   /** The value of the header for a body. */
   static String of(List<ByteBuffer> body) {
-    CRC32C crc = new CRC32C();
-    for (ByteBuffer buffer : body) {
-      crc.update(buffer.duplicate());
-    }
-    return hex(crc);
+    return hex(ChecksummedBuffers.copyOf(body).checksums());
   }
 
-  static String hex(CRC32C crc) {
-    return HexFormat.of().toHexDigits((int) crc.getValue());
+  static String hex(UnitChecksums crc) {
+    return HexFormat.of().toHexDigits(crc.whole());
   }
 }

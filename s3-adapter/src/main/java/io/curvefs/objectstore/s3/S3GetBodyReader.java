@@ -4,6 +4,8 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -12,7 +14,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -75,7 +76,7 @@ record S3GetBodyReader(
       requireVersion(imported, response.header("etag"));
     }
     requireExpected(response);
-    CRC32C crc = new CRC32C();
+    UnitChecksums crc = new UnitChecksums();
     try {
       fill(response, crc);
       if (response.read(ByteBuffer.allocate(1)) >= 0) {
@@ -86,6 +87,9 @@ record S3GetBodyReader(
     }
     if (verifiesChecksum()) {
       requireSame(response.header(BodyChecksum.HEADER), crc);
+      if (into instanceof ChecksummedBuffers filled) {
+        filled.setChecksums(crc);
+      }
     }
     return length;
   }
@@ -119,7 +123,7 @@ record S3GetBodyReader(
     }
   }
 
-  private void fill(S3HttpResponse response, CRC32C crc) throws IOException {
+  private void fill(S3HttpResponse response, UnitChecksums crc) throws IOException {
     ByteBuffer[] targets = new ByteBuffer[into.size()];
     Arrays.setAll(targets, i -> into.get(i).slice());
     for (int at = 0; at < targets.length; at++) {
@@ -136,7 +140,7 @@ record S3GetBodyReader(
     }
   }
 
-  private static void requireSame(@Nullable String written, CRC32C read) throws IOException {
+  private static void requireSame(@Nullable String written, UnitChecksums read) throws IOException {
     String found = BodyChecksum.hex(read);
     if (written != null && !written.equalsIgnoreCase(found)) {
       throw new DamagedBodyException("its CRC32C is " + found + " instead of " + written);

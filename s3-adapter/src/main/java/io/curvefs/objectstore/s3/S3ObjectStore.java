@@ -5,6 +5,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -131,7 +132,7 @@ public final class S3ObjectStore implements ObjectStore {
 
   @Override
   public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
-    List<ByteBuffer> content = List.copyOf(body);
+    List<ByteBuffer> content = ChecksummedBuffers.copyOf(body);
     return calls.start(
         "writing '" + key + "'",
         content.stream().mapToLong(ByteBuffer::remaining).sum(),

@@ -8,6 +8,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.io.BufferedInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -370,5 +371,19 @@ class S3WireTest {
       assertThat(failure.kind()).isEqualTo(Kind.OVERLOADED);
       assertThat(failure).hasMessageContaining("did not respond within");
     }
+  }
+
+  @Test
+  void a_put_and_a_get_leave_their_checksums_for_the_disk_cache() throws Exception {
+    ChecksummedBuffers body =
+        ChecksummedBuffers.copyOf(List.of(StandardCharsets.US_ASCII.encode("123456789")));
+    store.put("key", body).get();
+    handler =
+        (head, in, client) -> say(client, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n123456789");
+    ChecksummedBuffers into = ChecksummedBuffers.copyOf(List.of(ByteBuffer.allocate(9)));
+    store.get("key", 9, 0, 9, into);
+
+    assertThat(body.knownChecksums().units()).containsExactly(0xe3069283);
+    assertThat(into.knownChecksums().units()).containsExactly(0xe3069283);
   }
 }

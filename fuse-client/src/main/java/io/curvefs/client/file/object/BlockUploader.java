@@ -10,9 +10,12 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -34,6 +37,11 @@ public final class BlockUploader implements BlockSink {
 
   /** This many uploaded blocks (one chunk) are committed without waiting for a flush. */
   private static final int COMMIT_BLOCKS = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
+
+  /**
+   * How long a flush waits for its other uploads, to commit them together with the finished ones.
+   */
+  private static final Duration FLUSH_BATCH_DELAY = Duration.ofSeconds(2);
 
   private final ObjectIoContext store;
   private final InodeId inode;
@@ -105,7 +113,10 @@ public final class BlockUploader implements BlockSink {
   }
 
   private void upload(PendingBlock block, List<ByteBuffer> content) {
-    store.upload(block.id, content).whenComplete((done, failure) -> uploaded(block, failure));
+    ChecksummedBuffers body = ChecksummedBuffers.copyOf(content);
+    store
+        .upload(block.id, body)
+        .whenComplete((done, failure) -> uploaded(block, body.knownChecksums(), failure));
   }
 
   /** Retries the failed uploads with the same keys and data. */
@@ -121,7 +132,8 @@ public final class BlockUploader implements BlockSink {
   }
 
   /** Handles the end of an upload. Runs on an object store thread and must not block. */
-  private void uploaded(PendingBlock block, @Nullable Throwable failure) {
+  private void uploaded(
+      PendingBlock block, @Nullable UnitChecksums checksums, @Nullable Throwable failure) {
 
     DirtyBlock window;
     boolean commitDue;
@@ -137,7 +149,7 @@ public final class BlockUploader implements BlockSink {
       state.generation++;
       state.notifyAll();
     }
-    cacheOrRelease(block, window, failure == null);
+    cacheOrRelease(block, window, failure == null, checksums);
     if (commitDue) {
       scheduleCommit();
     }
@@ -171,9 +183,14 @@ public final class BlockUploader implements BlockSink {
    * Moves a block that densely fills its pages into the cache, and frees the pages of any other.
    */
   public void cacheOrRelease(PendingBlock block, DirtyBlock window, boolean good) {
+    cacheOrRelease(block, window, good, null);
+  }
+
+  private void cacheOrRelease(
+      PendingBlock block, DirtyBlock window, boolean good, @Nullable UnitChecksums checksums) {
     List<BufferPage> pages = window.pages();
     if (good && window.isDense()) {
-      PagedBytes content = PagedBytes.adopt(pages, block.id.length());
+      PagedBytes content = PagedBytes.adopt(pages, block.id.length(), checksums);
       try {
         store.cache().offer(block.id, content);
       } finally {
@@ -268,6 +285,7 @@ public final class BlockUploader implements BlockSink {
     long failuresBefore = state.failures();
     long attemptsBefore;
     long deadline = state.stallDeadline();
+    long batchDeadline = System.nanoTime() + FLUSH_BATCH_DELAY.toNanos();
     long last;
     synchronized (state) {
       attemptsBefore = state.attemptsFailed();
@@ -287,6 +305,11 @@ public final class BlockUploader implements BlockSink {
         if (!retryDue && (!mayCommit() || state.pending.uploadedPrefix() == 0)) {
           deadline = stallDeadline(deadline);
           state.awaitChange(deadline);
+          continue;
+        }
+        if (!retryDue
+            && state.pending.isPrefixAboutToGrow(last)
+            && state.tryAwaitChange(batchDeadline)) {
           continue;
         }
       }

@@ -126,6 +126,19 @@ public final class SealedBlockQueue {
     return first != null && first.isWriteThrough() && !first.uploaded;
   }
 
+  /**
+   * Returns whether the oldest unfinished upload up to a sequence number is from memory and has
+   * never failed.
+   */
+  boolean isPrefixAboutToGrow(long sequence) {
+    for (PendingBlock block : queue) {
+      if (!block.uploaded) {
+        return block.sequence <= sequence && block.isWriteThrough() && !block.retried;
+      }
+    }
+    return false;
+  }
+
   public List<Extent> extents(int chunk) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : queue) {
