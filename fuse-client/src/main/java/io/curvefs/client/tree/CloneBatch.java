@@ -15,6 +15,7 @@ import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
+import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -32,6 +33,10 @@ import org.jspecify.annotations.Nullable;
  */
 final class CloneBatch {
   private static final int ATTEMPTS_MAX = 10;
+
+  /** A file that has grown before this many retries in a row is taken for a log. */
+  private static final int GROWTHS_MIN = 3;
+
   private static final String KEEPS_CHANGING = "it is being overwritten: clone it again later";
 
   private final TreeServices mount;
@@ -56,6 +61,9 @@ final class CloneBatch {
     @Nullable InodeId copy;
 
     HardLinkTable.@Nullable LinkClaim claim;
+
+    /** The source's lengths in the latest attempts, for as long as they have increased. */
+    final List<Long> lengths = new ArrayList<>();
 
     BatchEntry(ByteString name, InodeId source, @Nullable InodeId copy) {
       this.name = name;
@@ -149,10 +157,34 @@ final class CloneBatch {
       } else {
         copies.add(
             new PlannedCopy(
-                entry, CloneTemplate.of(entry.name, source, job.caller(), defaultGroup)));
+                entry,
+                CloneTemplate.of(
+                    entry.name, withoutAppends(entry, source), job.caller(), defaultGroup)));
       }
     }
     return copies;
+  }
+
+  /**
+   * Cuts a log off at the length that it had in an earlier attempt. Its tail may be merged during
+   * every attempt, but older data only when its extent doubles.
+   */
+  private static InodeContents withoutAppends(BatchEntry entry, InodeContents source) {
+    List<Long> lengths = entry.lengths;
+    long length = source.getInode().getLength();
+    if (!lengths.isEmpty() && length <= lengths.get(lengths.size() - 1)) {
+      lengths.clear();
+    }
+    lengths.add(length);
+    if (lengths.size() <= GROWTHS_MIN) {
+      return source;
+    }
+    InodeContents.Builder start = source.toBuilder().clearChunks();
+    start.getInodeBuilder().setLength(lengths.get(0));
+    source.getChunksList().stream()
+        .filter(chunk -> chunk.getIndex() < ChunkLayout.chunkCount(lengths.get(0)))
+        .forEach(start::addChunks);
+    return start.build();
   }
 
   private boolean mayClone(Inode source) {

@@ -37,12 +37,13 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
    */
   long cloneData(CloneTemplate template, InodeId copy) throws IOException {
     InodeId source = new InodeId(template.source().getInode().getId());
+    long end = template.source().getInode().getLength(); // a log may grow faster than it is cloned
     long length = 0;
     int attempts = 0;
-    for (long cloned = -1; cloned != 0; ) {
+    for (long cloned = -1; cloned != 0 && length < end; ) {
       job.checkCancelled();
       try {
-        cloned = mount.vfs().trees().cloneRange(source, copy, length);
+        cloned = mount.vfs().trees().cloneRange(source, copy, length, end);
         length += cloned;
         attempts = 0;
       } catch (ErrorCodeException e) {

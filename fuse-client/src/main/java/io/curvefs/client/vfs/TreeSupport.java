@@ -11,7 +11,6 @@ import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
-import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.BiConsumer;
@@ -108,8 +107,7 @@ public final class TreeSupport {
    * @return the number of bytes cloned; 0 at the end of the source
    * @throws ErrorCodeException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
    */
-  public long cloneRange(InodeId source, InodeId copy, long offset) throws IOException {
-    return files.withContent(
-        copy, file -> clones.copy(source, file, offset, ChunkLayout.FILE_BYTES_MAX));
+  public long cloneRange(InodeId source, InodeId copy, long offset, long end) throws IOException {
+    return files.withContent(copy, file -> clones.copy(source, file, offset, end - offset));
   }
 }

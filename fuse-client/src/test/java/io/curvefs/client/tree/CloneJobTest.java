@@ -18,8 +18,11 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.id.SliceId;
+import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.CloneTree;
+import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
@@ -35,7 +38,10 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentMergePlan;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.Base64;
 import java.util.HashMap;
@@ -53,6 +59,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Clone jobs on a real metaserver, without a kernel. */
 @Timeout(120)
@@ -327,6 +335,71 @@ class CloneJobTest {
     copies.remove(""); // the source directory has changed since
     originals.remove("");
     assertThat(copies).containsOnlyKeys("/f0001", "/f0002").isEqualTo(originals);
+  }
+
+  private void append(InodeId log) throws IOException {
+    long length = other.namespace.freshAttributes(log).length();
+    CommitExtents.Builder commit =
+        CommitExtents.newBuilder().setInode(log.value()).setLength(length + 100);
+    commit
+        .addChunksBuilder()
+        .setIndex(ChunkLayout.chunkIndex(length))
+        .addExtentsBuilder()
+        .setSlice(nextSlice++)
+        .setChunkOffset(ChunkLayout.chunkOffset(length))
+        .setLength(100)
+        .setSliceLength(100);
+    other.namespace.commit(commit);
+  }
+
+  private void appendAndMerge(InodeId log, int chunk) {
+    try {
+      append(log);
+      append(log);
+      List<Extent> before =
+          other.meta.reads().chunks(log, chunk, 1).getChunks(0).getChunk().getExtentsList();
+      ExtentMergePlan plan = ExtentMergePlan.of(VisibleExtents.of(before).flattened());
+      other.namespace.compact(
+          ReplaceExtents.newBuilder()
+              .setInode(log.value())
+              .setIndex(chunk)
+              .addAllBefore(before)
+              .addAllAfter(plan.kept())
+              .addAllAfter(SliceCopier.remap(plan.copied(), new SliceId(nextSlice++))),
+          other.meta.session());
+      append(log);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {0, 40})
+  void a_log_whose_tail_is_merged_during_every_attempt_is_cloned_at_its_first_length(int chunk)
+      throws IOException {
+    NewEntry.Builder entry = file("log");
+    long length = (long) chunk * ChunkLayout.CHUNK_BYTES + 100;
+    entry.getInodeBuilder().setLength(length);
+    entry.getChunksBuilder(0).setIndex(chunk);
+    InodeId log = create(source, entry);
+    CompletableFuture<Boolean> unused =
+        link.failAt(
+            request -> {
+              if (isCreate(request)
+                  || (request instanceof MutateRequest change && change.hasCommit())) {
+                appendAndMerge(log, chunk);
+              }
+              return false;
+            },
+            FaultyLink.Loss.REQUEST);
+
+    assertThat(runClone("dst").getSkippedList()).isEmpty();
+
+    InodeId copy = child(child(InodeId.ROOT, "dst"), "log");
+    assertThat(other.namespace.freshAttributes(copy).length()).isEqualTo(length);
+    assertThat(other.meta.reads().chunks(copy, chunk, 1).getChunks(0).getChunk().getExtentsList())
+        .extracting(Extent::getLength)
+        .containsExactly(100);
   }
 
   @Test
