@@ -151,7 +151,11 @@ final class ClusterHealthReport {
     if (stuck.isEmpty()) {
       notes.add(summary);
     } else {
-      problems.add(summary + ": look for object store errors in the log of " + names(stuck, "and"));
+      problems.add(
+          summary
+              + ": look for object store errors in the log of "
+              + names(stuck, "and")
+              + ", then restore write access to the bucket or correct its endpoint or keys with 'curvefs fs set'");
     }
   }
 

@@ -317,7 +317,11 @@ class ClusterHealthReportTest {
         .contains("small writes");
 
     servers.set(2, leaderWithBacklog(Duration.ofSeconds(60)));
-    assertThat(lines()).singleElement().asString().startsWith("4").contains("object store errors");
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith("4")
+        .contains("object store errors", "write access");
   }
 
   private static MetaserverStatus leaderWithBacklog(Duration age) {

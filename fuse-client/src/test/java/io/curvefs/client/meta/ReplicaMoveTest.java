@@ -8,6 +8,8 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -18,9 +20,12 @@ import io.curvefs.proto.MoveReplicaRequest;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.Routing;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
@@ -141,8 +146,10 @@ class ReplicaMoveTest {
 
   @Test
   void a_lone_server_becomes_three_and_leaves_and_no_file_is_lost_or_made_twice() throws Exception {
-    try (LocalCluster cluster = LocalCluster.start(directory, 1, 1)) {
+    try (MemoryS3Server s3 = MemoryS3Server.start();
+        LocalCluster cluster = LocalCluster.start(directory, 1, 1)) {
       cluster.createFileSystem("train");
+      InodeId inline = writeBacklog(cluster, s3);
       AtomicInteger made = new AtomicInteger();
       AtomicBoolean enough = new AtomicBoolean();
       try (LocalMount mount = new LocalMount(cluster, "train")) {
@@ -176,6 +183,38 @@ class ReplicaMoveTest {
         making.join();
       }
       requireFiles(cluster, made.get());
+
+      s3.beforeRequest(request -> {});
+      try (LocalMount mount = new LocalMount(cluster, "small")) {
+        mount.namespace.batches().drains(List.of(inline)).get(0).await();
+      }
+      assertThat(s3.bucket(LocalCluster.BUCKET).keys()).anyMatch(key -> key.endsWith("_0_100"));
+    }
+  }
+
+  /** Creates the file system "small" with one inline block, whose upload the store denies. */
+  private static InodeId writeBacklog(LocalCluster cluster, MemoryS3Server s3) throws IOException {
+    s3.bucket(LocalCluster.BUCKET);
+    CoordinateRequest.Builder create = CoordinateRequest.newBuilder();
+    create
+        .getCreateFsBuilder()
+        .setName("small")
+        .setUuid(UUID.randomUUID().toString())
+        .setSmallWrites(true)
+        .setObjectStore(cluster.bucket().toBuilder().setEndpoint(s3.endpoint()));
+    cluster.coordinate(create);
+    s3.beforeRequest(
+        request -> {
+          throw new S3ErrorResponse(403, "AccessDenied", "Access Denied");
+        });
+    try (LocalMount mount = new LocalMount(cluster, "small")) {
+      ByteString name = ByteString.copyFromUtf8("f");
+      long handle = mount.vfs.handles().createOpen(CALLER, InodeId.ROOT, name, 0644).handle();
+      mount.vfs.writes().write(handle, 0, ByteBuffer.allocate(100));
+      mount.vfs.writes().flushOnClose(handle);
+      mount.vfs.handles().release(handle);
+      assertThat(mount.data.smallWrites().accepted()).isEqualTo(1);
+      return mount.namespace.child(InodeId.ROOT, name);
     }
   }
 }

@@ -8,6 +8,7 @@ import static io.curvefs.client.vfs.OnLocalMount.refusal;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.FileBlockLister;
 import io.curvefs.client.meta.MetaOptions;
@@ -29,7 +30,10 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -259,6 +263,59 @@ class InlineCommitTest {
     leaderUploads.countDown();
     writer.vfs.trees().drain(file);
     assertThat(read(mount(false).vfs, file, 0, 100)).isEqualTo(random(1, 100));
+  }
+
+  @Test
+  void what_remains_of_inline_blocks_after_later_changes_is_uploaded() throws IOException {
+    leaderUploads.countDown();
+    LocalMount writer = mount(false);
+    InodeId file = create(writer);
+    long start = ChunkLayout.CHUNK_BYTES - 500;
+    write(writer, file, random(1, 1000), start);
+    write(writer, file, random(2, 100), start + 100, start + 300);
+    FileIo io = writer.data.open(file);
+    assertThat(io.punchHole(start + 100, 150)).isPresent();
+    writer.data.close(io);
+    writer.namespace.setAttributes(
+        SetAttributes.newBuilder().setInode(file.value()).setLength(start + 700));
+
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+
+    ByteBuffer expected = random(1, 1000).limit(700);
+    expected.put(100, new byte[150]).put(300, random(2, 100), 0, 100);
+    assertThat(read(mount(false).vfs, file, start, 1000)).isEqualTo(expected);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"keys", "bucket", "sse"})
+  void a_backlog_is_uploaded_with_a_changed_bucket_configuration(String change) throws IOException {
+    SetBucketRequest.Builder set = SetBucketRequest.newBuilder().setFileSystem(fileSystem);
+    switch (change) {
+      case "keys" -> set.setAccessKey("new").setSecretKey("new");
+      case "bucket" -> set.setBucket("copy");
+      default -> set.getOptionsBuilder().setSse("s3");
+    }
+    s3.beforeRequest(
+        request -> {
+          if (ObjectKeys.parseBlock(request.key()).isPresent()
+              && request.accessKey().equals("leader")
+              && request.bucket().equals(LocalCluster.BUCKET)
+              && !request.headers().containsKey("x-amz-server-side-encryption")) {
+            throw new S3ErrorResponse(403, "AccessDenied", "Access Denied");
+          }
+        });
+    LocalMount writer = mount(false);
+    s3.bucket("copy").put(ObjectKeys.marker(writer.meta.fileSystem().getUuid()), "marker");
+    InodeId file = create(writer);
+    write(writer, file, random(1, 100), 0);
+    assertThat(writer.data.smallWrites().accepted()).isEqualTo(1);
+
+    cluster.coordinate(CoordinateRequest.newBuilder().setSetBucket(set));
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+
+    assertThat(s3.bucket(set.hasBucket() ? "copy" : LocalCluster.BUCKET).keys())
+        .filteredOn(key -> key.endsWith("_0_100"))
+        .hasSize(1);
   }
 
   private static int extents(LocalMount mount, InodeId file) throws IOException {

@@ -192,7 +192,8 @@ public final class InlineBlockUploader {
     if (problem != null && led.queue.problem().isEmpty()) {
       log.warn(
           "group {}: cannot upload small writes of file system {}; they stay on the metaservers"
-              + " and will be retried: {}",
+              + " and will be retried. Give this host write access to the bucket, or correct the"
+              + " endpoint or keys with 'curvefs fs set': {}",
           led.group.id(),
           led.queue.rows().fileSystem(),
           problem);

@@ -89,12 +89,17 @@ public final class InlineUploadQueue {
   @GuardedBy("this")
   private long failedNanos;
 
+  /** Whether no upload has succeeded since one failed, or since a backlog was inherited. */
+  @GuardedBy("this")
+  private boolean isProbing;
+
   InlineUploadQueue(InlineBlockRows rows) {
     this.rows = rows;
     catchUp();
     for (QueuedBlock inherited : blocks.values()) {
       inherited.mayBeInBucket = true;
     }
+    isProbing = !blocks.isEmpty();
   }
 
   public InlineBlockRows rows() {
@@ -152,7 +157,7 @@ public final class InlineUploadQueue {
 
   @GuardedBy("this")
   private boolean isDue(QueuedBlock block) {
-    return block.isAwaited || ageNanos(block) >= block.delayNanos;
+    return block.isAwaited || isProbing || ageNanos(block) >= block.delayNanos;
   }
 
   @GuardedBy("this")
@@ -172,6 +177,7 @@ public final class InlineUploadQueue {
       upload = Objects.requireNonNull(block.upload);
       block.upload = null;
       uploads--;
+      isProbing = problem != null;
       if (problem == null) {
         finish(block);
       } else {
@@ -275,6 +281,10 @@ public final class InlineUploadQueue {
   /** Why an upload that is still needed has failed; empty if none has. */
   public synchronized String problem() {
     return failures.isEmpty() ? "" : failures.values().iterator().next();
+  }
+
+  synchronized boolean isProbing() {
+    return isProbing;
   }
 
   public synchronized int blocks() {

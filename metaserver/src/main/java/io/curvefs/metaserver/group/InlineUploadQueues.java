@@ -86,6 +86,11 @@ public final class InlineUploadQueues {
     declineIf(diskIsLow, "the disk of the metaserver is almost full");
     InlineUploadQueue queue = open(fileSystem);
     declineIf(!queue.problem().isEmpty(), "the metaserver cannot upload to the bucket");
+    declineIf(
+        queue.isProbing()
+            && (queue.blocks() > 0
+                || inFlight.values().stream().anyMatch(other -> other.fileSystem == fileSystem)),
+        "the metaserver is testing whether it can upload to the bucket");
     declineIf(queue.ageSeconds() >= AGE_SECONDS_MAX, "the metaserver's uploads are behind");
     Reservation wanted = new Reservation(fileSystem, blocks.size(), InlineBlocks.bytes(blocks));
     declineIf(inFlight.size() >= IN_FLIGHT_MAX || !fits(queue, wanted), "the backlog is full");

@@ -398,6 +398,8 @@ class RequestAuthorizerTest {
             "READ get_shared",
             "READ get_lost_reply",
             "READ get_contents",
+            "READ get_inline_block",
+            "READ drain_inline_blocks",
             "MUTATE set_lock",
             "MUTATE reclaim_locks",
             "KEEP_OPEN",

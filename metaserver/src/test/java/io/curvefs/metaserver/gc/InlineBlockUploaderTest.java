@@ -254,6 +254,28 @@ class InlineBlockUploaderTest {
   }
 
   @Test
+  void a_leader_without_bucket_access_holds_one_commit_until_an_upload_succeeds() throws Exception {
+    faulty.failOften(Operation.PUT, 1, Kind.ACCESS_DENIED);
+    send(commit(create("temporary"), 1, 1, 100));
+    advance(1);
+    unlink("temporary");
+    advance(2);
+    assertThat(backlog().blocks()).isZero();
+
+    long file = create("f");
+    send(commit(file, 2, 1, 100));
+    assertDeclined(commit(file, 3, 1, 100), "upload");
+    local.restart();
+    assertDeclined(commit(file, 3, 1, 100), "upload");
+
+    faulty.heal();
+    advance(0);
+    assertThat(bucket.keys()).containsExactly(key(2));
+    send(commit(file, 3, 1, 100));
+    send(commit(file, 4, 1, 100));
+  }
+
+  @Test
   void a_low_disk_a_hanging_store_and_the_fence_decline_commits() throws Exception {
     long file = create("f");
     diskIsLow = true;
