@@ -101,6 +101,8 @@ final class DirectFileWriter {
       try {
         writeDirect(file, content, tail);
         return;
+      } catch (NoSuchFileException e) {
+        throw e; // the fallback could succeed only because another writer creates the directory
       } catch (IOException | UnsupportedOperationException e) {
         Files.deleteIfExists(file);
         writeThroughPageCache(file, content, tail); // throws if the device itself is failing
