@@ -38,6 +38,13 @@ import picocli.CommandLine.Command;
 public final class WarmupCommand {
   private WarmupCommand() {}
 
+  /** Loads in the background what every subcommand needs, if the arguments name this command. */
+  public static void preloadFor(String... args) {
+    if (args.length > 0 && args[0].equals("warmup")) {
+      AbandonableCallRunner.daemon("warmup-preload", WarmupControlClient::preload).start();
+    }
+  }
+
   /** A job and the mount it belongs to. */
   record MountJob(WarmupControlClient mount, WarmupJobStatus job) {}
 

@@ -87,6 +87,7 @@ public final class Curvefs {
 
   public static void main(String[] args) {
     defaultHomeDirectory();
+    WarmupCommand.preloadFor(args);
     ALL.runAndExit(args);
   }
 

@@ -1,18 +1,22 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.MountControlClient.AttributeException;
+import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.client.warmup.WarmupSubtree;
+import io.curvefs.client.warmup.WarmupTierSelection;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.Errno;
+import io.curvefs.runtime.libc.LibC;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
@@ -29,6 +33,13 @@ public final class WarmupControlClient {
   public WarmupControlClient(MountControlClient mount) {
     this.mount = mount;
     this.channel = new ControlChannel(mount.root(), this::failure);
+  }
+
+  /** Loads the libc binding and the JSON codec, which takes as long as parsing a command line. */
+  public static void preload() {
+    Objects.requireNonNull(LibC.INSTANCE);
+    byte[] unused =
+        WarmupProtocol.json(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK));
   }
 
   public MountControlClient mount() {
