@@ -60,7 +60,7 @@ def install(*packages: str) -> None:
     subprocess.run([HOME / "bin/install-packages", "run", *packages], stdout=sys.stderr, check=True)
 
 
-def tool(source: str) -> Path:
+def tool(source: str, *libraries: str) -> Path:
     """Compiles a C or Go program of bench/, once for each version of its source."""
     path = HOME / "bench" / source
     program = OUTPUT / "tools" / f"{path.stem}-{hashlib.sha256(path.read_bytes()).hexdigest()[:12]}"
@@ -70,7 +70,7 @@ def tool(source: str) -> Path:
         compiler = ["go", "build"] if path.suffix == ".go" else ["cc", "-O2", "-pthread"]
         program.parent.mkdir(parents=True, exist_ok=True)
         partial = program.with_suffix(f".{os.getpid()}")
-        subprocess.run([*compiler, "-o", partial, path], check=True)
+        subprocess.run([*compiler, "-o", partial, path, *libraries], check=True)
         partial.rename(program)
     return program
 
