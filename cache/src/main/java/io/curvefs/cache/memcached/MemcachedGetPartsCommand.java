@@ -2,8 +2,11 @@ package io.curvefs.cache.memcached;
 
 import com.google.code.yanf4j.buffer.IoBuffer;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.ScatteringByteChannel;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -15,8 +18,8 @@ import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A {@code get} of several parts that copies their data from the connection's buffer directly to
- * the destination. (xmemcached's own command allocates an array of whatever length the server
+ * A {@code get} of several parts that reads their data from the socket directly into the
+ * destination. (xmemcached's own command allocates an array of whatever length the server
  * announces.) The connection's thread writes to the parts until {@link #abandon}.
  */
 final class MemcachedGetPartsCommand extends Command {
@@ -59,6 +62,28 @@ final class MemcachedGetPartsCommand extends Command {
   synchronized void abandon() {
     parts.clear();
     currentPart = null;
+  }
+
+  /**
+   * Reads once from a non-blocking channel: the rest of the current value into its part, and what
+   * follows into {@code buffer}. All earlier data must have been passed to {@link #decode}, which
+   * leaves none in the buffer while a value is incomplete.
+   *
+   * @return the number of bytes read, or -1 at the end of the stream
+   */
+  synchronized long read(ScatteringByteChannel channel, ByteBuffer buffer) throws IOException {
+    if (currentPart == null) {
+      return channel.read(buffer);
+    }
+    List<ByteBuffer> targets = new ArrayList<>(currentPart.unfilled());
+    targets.add(buffer);
+    int start = buffer.position();
+    long count = channel.read(targets.toArray(ByteBuffer[]::new));
+    if (count > 0) {
+      onBytes.run();
+      valueBytesLeft -= count - (buffer.position() - start);
+    }
+    return count;
   }
 
   @Override

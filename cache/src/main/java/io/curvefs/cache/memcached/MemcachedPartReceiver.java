@@ -4,6 +4,7 @@ import io.curvefs.cache.SliceBlockId;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * One part requested from a server, and the data received for it. Filled by one thread, then
@@ -52,6 +53,13 @@ final class MemcachedPartReceiver {
     for (ByteBuffer piece : content) {
       move(bytes, piece);
     }
+  }
+
+  /** Returns the buffers for the rest of the value, in order. Filling them advances this part. */
+  List<ByteBuffer> unfilled() {
+    return Stream.concat(Stream.of(header), content.stream())
+        .filter(ByteBuffer::hasRemaining)
+        .toList();
   }
 
   private static void move(ByteBuffer from, ByteBuffer to) {

@@ -1,12 +1,12 @@
 package io.curvefs.cache.memcached;
 
-import com.google.code.yanf4j.buffer.IoBuffer;
 import com.google.code.yanf4j.core.EventType;
 import com.google.code.yanf4j.nio.NioSessionConfig;
 import com.google.code.yanf4j.nio.impl.Reactor;
 import com.google.code.yanf4j.nio.impl.SelectorManager;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.SocketChannel;
 import net.rubyeye.xmemcached.MemcachedOptimizer;
 import net.rubyeye.xmemcached.command.Command;
 import net.rubyeye.xmemcached.command.TextCommandFactory;
@@ -15,25 +15,23 @@ import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 
 /**
  * An xmemcached session that can share its reactor thread with those of other servers: it never
- * blocks that thread, and borrows the thread's read buffer. {@link #send} and {@link #closeAsync}
- * are thread-safe.
+ * blocks that thread. {@link #send} and {@link #closeAsync} are thread-safe.
  */
 final class SharedReactorSession extends MemcachedTCPSession {
-  private static final int READ_BUFFER_BYTES = 256 << 10;
+  /** Small, because the content of parts bypasses it. */
+  private static final int READ_BUFFER_BYTES = 4 * ResponseLineParser.BYTES_MAX;
 
-  /** Direct, because reading into the heap costs the JDK another copy of every byte. */
-  private static final ThreadLocal<IoBuffer> REACTOR_BUFFER =
-      ThreadLocal.withInitial(() -> IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
+  /** Reads of up to one part each, after which the reactor serves its other sessions. */
+  private static final int READS_PER_TURN = 8;
 
   private final Reactor reactor;
   private final Runnable onClosed;
 
   SharedReactorSession(NioSessionConfig config, MemcachedOptimizer optimizer, Runnable onClosed) {
-    super(config, ResponseLineParser.BYTES_MAX, optimizer, 0, new TextCommandFactory());
+    super(config, READ_BUFFER_BYTES, optimizer, 0, new TextCommandFactory());
     this.reactor = selectorManager.nextReactor();
     this.onClosed = onClosed;
     setAttribute(SelectorManager.REACTOR_ATTRIBUTE, reactor);
-    setUseBlockingRead(false);
   }
 
   /** Queues a request; does nothing if the session is closed. */
@@ -53,20 +51,37 @@ final class SharedReactorSession extends MemcachedTCPSession {
     reactor.getSelector().wakeup();
   }
 
-  /** Between reads, the session keeps only an incomplete line: commands consume all other data. */
+  /** The inherited method would copy all data through the read buffer. */
   @Override
   protected void readFromBuffer() {
-    IoBuffer own = readBuffer;
-    readBuffer = REACTOR_BUFFER.get();
     try {
-      readBuffer.buf().clear().put(own.buf().flip());
-      super.readFromBuffer();
-      if (!isClosed()) {
-        own.buf().clear().put(readBuffer.buf().flip());
+      boolean more = true;
+      for (int reads = 0; more && reads < READS_PER_TURN; reads++) {
+        more = readAndDecode();
       }
-    } finally {
-      readBuffer = own;
+      reactor.registerSession(this, EventType.ENABLE_READ);
+    } catch (Throwable e) { // an Error would end the reactor thread
+      close();
     }
+  }
+
+  /** Returns whether the socket may have more data. */
+  private boolean readAndDecode() throws IOException {
+    SocketChannel channel = (SocketChannel) selectableChannel;
+    ByteBuffer buffer = readBuffer.buf();
+    long count =
+        getCurrentCommand() instanceof MemcachedGetPartsCommand get
+            ? get.read(channel, buffer)
+            : channel.read(buffer);
+    if (count < 0) {
+      close();
+      return false;
+    }
+    boolean filled = !buffer.hasRemaining();
+    buffer.flip();
+    decode();
+    buffer.compact();
+    return filled;
   }
 
   /** The inherited method would wait for a request if a server sent data unasked. */

@@ -7,7 +7,9 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.testing.TestSeed;
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.Pipe;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -121,6 +123,61 @@ class MemcachedGetPartsCommandTest {
     byte[] before = received.clone();
     command.abandon();
     assertThat(command.decode(null, all.slice(100_000, all.limit() - 100_000))).isTrue();
+    assertThat(received).isEqualTo(before);
+  }
+
+  /** Sends data through a pipe in random pieces; returns how much passed through the buffer. */
+  private long receive(MemcachedGetPartsCommand command, ByteBuffer data, long seed)
+      throws IOException {
+    SplittableRandom random = new SplittableRandom(seed);
+    ByteBuffer buffer = ByteBuffer.allocate(ResponseLineParser.BYTES_MAX);
+    long buffered = 0;
+    Pipe pipe = Pipe.open();
+    try (Pipe.SinkChannel sink = pipe.sink();
+        Pipe.SourceChannel source = pipe.source()) {
+      source.configureBlocking(false);
+      while (data.hasRemaining()) {
+        int count = 1 + random.nextInt(Math.min(data.remaining(), 1 << random.nextInt(13)));
+        data.position(data.position() + sink.write(data.slice(data.position(), count)));
+        for (int before = heard; command.read(source, buffer) > 0; before = heard) {
+          if (buffer.flip().hasRemaining()) {
+            command.decode(null, buffer);
+          }
+          buffered += buffer.position();
+          buffer.compact();
+          assertThat(heard).as("each read postpones the idle timeout").isGreaterThan(before);
+        }
+      }
+    }
+    return buffered;
+  }
+
+  @Test
+  void content_bypasses_the_buffer_of_the_connection() throws IOException {
+    for (long seed : TestSeed.range(10)) {
+      Arrays.fill(received, (byte) 0);
+      MemcachedGetPartsCommand command = command();
+      value(parts.get(2).key(), value(2)).value("unrequested", new byte[3000]);
+      value(parts.get(0).key(), value(0)).value(parts.get(1).key(), value(1)).line("END");
+      assertThat(receive(command, ByteBuffer.wrap(answer.toByteArray()), seed)).isLessThan(8000);
+      assertThat(command.getLatch().getCount()).isZero();
+      assertThat(parts).allMatch(MemcachedPartReceiver::isValid);
+      assertThat(received).isEqualTo(bytes);
+      parts.clear();
+      answer.reset();
+    }
+  }
+
+  @Test
+  void an_abandoned_command_reads_nothing_into_its_parts() throws IOException {
+    MemcachedGetPartsCommand command = command();
+    value(parts.get(0).key(), value(0)).line("END");
+    ByteBuffer all = ByteBuffer.wrap(answer.toByteArray());
+    assertThat(receive(command, all.slice(0, 100_000), 1)).isLessThan(2000);
+    byte[] before = received.clone();
+    command.abandon();
+    assertThat(receive(command, all.position(100_000), 1)).isEqualTo(all.limit() - 100_000);
+    assertThat(command.getLatch().getCount()).isZero();
     assertThat(received).isEqualTo(before);
   }
 

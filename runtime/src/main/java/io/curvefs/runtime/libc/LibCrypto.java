@@ -18,7 +18,9 @@ public final class LibCrypto {
   private static final int NONCE_BYTES = 12;
   private static final long OPENSSL_INIT_NO_ATEXIT = 0x80000;
   private static final int EVP_CTRL_GCM_GET_TAG = 0x10;
-  private static final int STEP_BYTES = 64 << 10;
+
+  /** Small enough for the discarded ciphertext to fit in the first-level cache. */
+  private static final int STEP_BYTES = 16 << 10;
 
   /** See EVP_EncryptInit(3ssl). Functions that return an int return 1 on success. */
   public interface Functions {
