@@ -115,6 +115,11 @@ class HttpsStoreTest {
     assertColdRead(mount, "before", content);
     Files.write(mount.path("after"), content);
     assertColdRead(mount, "after", content);
+    assertThat(Path.of("/proc/" + mount.pid() + "/maps"))
+        .content()
+        .as("BoringSSL needs no temporary file")
+        .contains("/jni/boringssl/");
+    assertThat(Path.of(mount.root() + ".log")).content().contains("uses the BoringSSL engine");
     mount.unmount();
   }
 

@@ -14,6 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.LongSupplier;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -24,11 +25,14 @@ import org.slf4j.LoggerFactory;
  * limiting the number of concurrent connections. Thread-safe.
  */
 final class HttpConnectionPool {
+  /** Connections that are idle for longer are discarded. NAT gateways allow several minutes. */
+  static final Duration IDLE_MAX = Duration.ofSeconds(60);
+
   /**
-   * Connections that are idle for longer are discarded. The server may have disappeared without
-   * closing them, and each retry would then pick another dead connection.
+   * A failed request discards the connections that are idle for longer. The server may have
+   * disappeared without closing them, and each retry would then pick another dead connection.
    */
-  static final Duration IDLE_MAX = Duration.ofSeconds(10);
+  static final Duration IDLE_MAX_AFTER_FAILURE = Duration.ofSeconds(10);
 
   /**
    * Connections that are idle for less than this skip the staleness check, because the server is
@@ -38,16 +42,13 @@ final class HttpConnectionPool {
 
   private static final Logger log = LoggerFactory.getLogger(HttpConnectionPool.class);
 
-  private record IdleConnection(HttpConnection connection, long sinceNanos) {
-    boolean isLongerThan(Duration duration) {
-      return System.nanoTime() - sinceNanos > duration.toNanos();
-    }
-  }
+  private record IdleConnection(HttpConnection connection, long sinceNanos) {}
 
   private final BucketUrl to;
   private final @Nullable HttpProxy proxy;
   private final CaBundle trusted;
   private final S3ConnectionLimits limits;
+  private final LongSupplier idleClock;
 
   /** Most recently used first. */
   private final Deque<IdleConnection> idle = new ConcurrentLinkedDeque<>();
@@ -59,11 +60,16 @@ final class HttpConnectionPool {
   private volatile boolean closed;
 
   HttpConnectionPool(
-      BucketUrl to, @Nullable HttpProxy proxy, CaBundle trusted, S3ConnectionLimits limits) {
+      BucketUrl to,
+      @Nullable HttpProxy proxy,
+      CaBundle trusted,
+      S3ConnectionLimits limits,
+      LongSupplier idleClock) {
     this.trusted = trusted;
     this.to = to;
     this.proxy = proxy;
     this.limits = limits;
+    this.idleClock = idleClock;
   }
 
   /**
@@ -79,8 +85,8 @@ final class HttpConnectionPool {
         continue;
       }
       begin(wire, timeLeft);
-      if (!next.isLongerThan(IDLE_MAX)
-          && !(next.isLongerThan(STALE_CHECK_AFTER) && wire.isStale())) {
+      if (!isIdleLongerThan(next, IDLE_MAX)
+          && !(isIdleLongerThan(next, STALE_CHECK_AFTER) && wire.isStale())) {
         return next.connection;
       }
       discard(wire);
@@ -142,6 +148,7 @@ final class HttpConnectionPool {
     InetAddress address = wire.address();
     if (address != null && !Thread.currentThread().isInterrupted()) {
       addresses.failed(address, EndpointAddressSelector.AFTER_REQUEST_FAILURE);
+      closeIdleLongerThan(IDLE_MAX_AFTER_FAILURE);
     }
   }
 
@@ -162,7 +169,7 @@ final class HttpConnectionPool {
       connection.wire().close();
       return;
     }
-    idle.addFirst(new IdleConnection(connection, System.nanoTime()));
+    idle.addFirst(new IdleConnection(connection, idleClock.getAsLong()));
     if (closed) {
       closeIdle();
     }
@@ -236,8 +243,16 @@ final class HttpConnectionPool {
     for (BlockingTcpConnection wire : busy) {
       wire.checkTimeouts(now, limits.stallTimeout());
     }
+    closeIdleLongerThan(IDLE_MAX);
+  }
+
+  private boolean isIdleLongerThan(IdleConnection connection, Duration duration) {
+    return idleClock.getAsLong() - connection.sinceNanos > duration.toNanos();
+  }
+
+  private void closeIdleLongerThan(Duration duration) {
     for (IdleConnection last = idle.peekLast();
-        last != null && last.isLongerThan(IDLE_MAX) && idle.removeLastOccurrence(last);
+        last != null && isIdleLongerThan(last, duration) && idle.removeLastOccurrence(last);
         last = idle.peekLast()) {
       last.connection.wire().close();
     }

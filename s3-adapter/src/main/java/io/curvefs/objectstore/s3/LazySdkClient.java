@@ -100,7 +100,7 @@ final class LazySdkClient {
                     .proxyConfiguration(through.build())
                     .connectionAcquisitionTimeout(limits.totalTimeout())
                     .connectionTimeout(limits.connectTimeout())
-                    .connectionMaxIdleTime(HttpConnectionPool.IDLE_MAX)
+                    .connectionMaxIdleTime(HttpConnectionPool.IDLE_MAX_AFTER_FAILURE)
                     .socketTimeout(limits.stallTimeout()));
     if (!location.endpoint().isEmpty()) {
       builder.endpointOverride(URI.create(location.endpoint()));

@@ -101,7 +101,8 @@ final class S3ClientProvider {
         location.endpoint().isEmpty()
             ? BucketUrl.fromObjectUrl(sdk.urlOfObject())
             : BucketUrl.of(location);
-    HttpConnectionPool connections = new HttpConnectionPool(url, proxy, trusted, limits);
+    HttpConnectionPool connections =
+        new HttpConnectionPool(url, proxy, trusted, limits, System::nanoTime);
     S3HttpClient objects =
         new S3HttpClient(
             url,

@@ -49,11 +49,17 @@ class HttpProxyTest {
     BucketUrl open = new BucketUrl(false, "s3.corp", 80, "/bucket/");
     BucketUrl secure = new BucketUrl(true, "s3.corp", 443, "/bucket/");
     assertThat(
-            new HttpConnectionPool(open, proxy, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS)
+            new HttpConnectionPool(
+                    open, proxy, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS, System::nanoTime)
                 .proxyHeaders())
         .containsEntry("proxy-authorization", "Basic bWU6cEBzcw==");
     assertThat(
-            new HttpConnectionPool(secure, proxy, CaBundle.OF_PROCESS, S3ConnectionLimits.DEFAULTS)
+            new HttpConnectionPool(
+                    secure,
+                    proxy,
+                    CaBundle.OF_PROCESS,
+                    S3ConnectionLimits.DEFAULTS,
+                    System::nanoTime)
                 .proxyHeaders())
         .isEmpty();
   }

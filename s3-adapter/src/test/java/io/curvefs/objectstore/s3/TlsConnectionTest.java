@@ -75,6 +75,7 @@ class TlsConnectionTest {
   private static SSLContext localhost;
 
   private final List<AutoCloseable> opened = new ArrayList<>();
+  private long nowNanos;
 
   @BeforeAll
   static void createCertificates() throws Exception {
@@ -143,7 +144,7 @@ class TlsConnectionTest {
   private HttpConnectionPool pool(int port, @Nullable HttpProxy proxy) {
     BucketUrl url = new BucketUrl(true, "localhost", port, "/");
     HttpConnectionPool pool =
-        new HttpConnectionPool(url, proxy, trusted, S3ConnectionLimits.DEFAULTS);
+        new HttpConnectionPool(url, proxy, trusted, S3ConnectionLimits.DEFAULTS, () -> nowNanos);
     opened.add(pool::close);
     return pool;
   }
@@ -393,6 +394,28 @@ class TlsConnectionTest {
       pool.release(connection, true);
     }
     assertThat(server.connections()).isEqualTo(2);
+  }
+
+  @Test
+  void idle_connections_are_kept_for_a_minute_unless_a_request_fails() throws Exception {
+    TlsTestServer server = serve(socket -> echo(startTls(socket, localhost, "TLSv1.3")));
+    HttpConnectionPool pool = pool(server.port(), null);
+    HttpConnection older = pool.acquire(TIMEOUT);
+    HttpConnection newer = pool.acquire(TIMEOUT);
+    pool.release(older, true);
+    pool.release(newer, true);
+    nowNanos += Duration.ofSeconds(60).toNanos();
+    pool.checkTimeouts();
+    assertThat(pool.acquire(TIMEOUT)).isSameAs(newer);
+    assertThat(older.wire().isOpen()).isTrue();
+
+    pool.failed(newer.wire());
+    assertThat(older.wire().isOpen()).isFalse();
+
+    pool.release(newer, true);
+    nowNanos += Duration.ofSeconds(61).toNanos();
+    pool.checkTimeouts();
+    assertThat(newer.wire().isOpen()).isFalse();
   }
 
   @Test

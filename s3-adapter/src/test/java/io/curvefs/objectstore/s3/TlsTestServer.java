@@ -13,6 +13,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 
 /** A loopback server that runs a script on each TCP connection, and then closes it. */
@@ -53,7 +54,7 @@ final class TlsTestServer implements AutoCloseable {
   static SSLSocket startTls(Socket below, SSLContext context, String protocol) throws IOException {
     SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(below, null, false);
     tls.setEnabledProtocols(new String[] {protocol});
-    var parameters = tls.getSSLParameters();
+    SSLParameters parameters = tls.getSSLParameters();
     parameters.setUseCipherSuitesOrder(false);
     tls.setSSLParameters(parameters);
     tls.startHandshake();
@@ -79,7 +80,7 @@ final class TlsTestServer implements AutoCloseable {
     socket.getOutputStream().write(head.getBytes(US_ASCII));
   }
 
-  /** Returns the body of one request, whose target is its length. Sends no 100 Continue. */
+  /** Returns the body of one request, whose target is its length. */
   static void echoOnce(Socket socket) throws IOException {
     byte[] body = socket.getInputStream().readNBytes(Integer.parseInt(readHead(socket)));
     writeHead(socket, body.length);
