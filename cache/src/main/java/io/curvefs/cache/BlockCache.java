@@ -75,6 +75,9 @@ public interface BlockCache extends AutoCloseable {
    */
   long usefulReadAheadBytes();
 
+  /** Whether more prefetches are pending than may be in flight, so that others would only queue. */
+  boolean hasPrefetchBacklog();
+
   /**
    * Starts caching a file on disk as one plain file, if there is space. Its blocks are added as
    * they are read or warmed. Blocks already on disk are moved, which takes as long as writing them.

@@ -127,10 +127,12 @@ public final class ReadAheadPlanner {
   /**
    * Grows the window because the latest read has to wait for its data.
    *
+   * @param grownBytesMax limits the growth, but does not shrink a larger window
    * @return additional ranges to fetch
    */
-  public List<FileRange> onStall(long fileLength, ReadAheadLimits limits) {
-    window = Math.max(WINDOW_INITIAL, Math.min(window * GROWTH, limits.windowBytes));
+  public List<FileRange> onStall(long fileLength, ReadAheadLimits limits, long grownBytesMax) {
+    long grown = Math.max(window, Math.min(window * GROWTH, grownBytesMax));
+    window = Math.max(WINDOW_INITIAL, Math.min(grown, limits.windowBytes));
     return streams.isEmpty()
         ? List.of()
         : ahead(streams.get(streams.size() - 1), fileLength, limits);

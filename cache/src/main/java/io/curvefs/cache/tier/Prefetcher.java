@@ -36,6 +36,7 @@ final class Prefetcher implements AutoCloseable {
           new SynchronousQueue<>(),
           task -> AbandonableCallRunner.daemon("curvefs-prefetch", task));
   private final Set<SliceBlockId> pending = ConcurrentHashMap.newKeySet();
+  private final LongAdder pendingBytes = new LongAdder();
   private final LongAdder dropped = new LongAdder();
 
   /**
@@ -60,6 +61,7 @@ final class Prefetcher implements AutoCloseable {
       return pending.contains(id);
     }
     if (pending.add(id)) {
+      pendingBytes.add(id.length());
       scheduler.submit(id, () -> start(id));
     }
     return true;
@@ -71,7 +73,7 @@ final class Prefetcher implements AutoCloseable {
       return true;
     } catch (RejectedExecutionException | OutOfMemoryError e) {
       // closed, or the thread limit was reached
-      pending.remove(id);
+      removePending(id);
       dropped.increment();
       return false;
     }
@@ -81,9 +83,19 @@ final class Prefetcher implements AutoCloseable {
     try {
       work.accept(id);
     } finally {
-      pending.remove(id);
+      removePending(id);
       scheduler.done(id);
     }
+  }
+
+  private void removePending(SliceBlockId id) {
+    pending.remove(id);
+    pendingBytes.add(-id.length());
+  }
+
+  /** Returns the bytes that are queued or in flight. */
+  long pendingBytes() {
+    return pendingBytes.sum();
   }
 
   void countDropped() {

@@ -274,6 +274,11 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
+  public boolean hasPrefetchBacklog() {
+    return prefetcher.pendingBytes() > scheduler.windowBytes() + scheduler.suspendedBytes();
+  }
+
+  @Override
   public boolean cacheWholeFile(FileContentVersionId file, long offset, List<SliceBlockId> blocks) {
     if (disk == null || !disk.cacheWholeFile(file, offset, blocks, false)) {
       return false;

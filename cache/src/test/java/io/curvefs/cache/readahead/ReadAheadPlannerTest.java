@@ -73,6 +73,17 @@ class ReadAheadPlannerTest {
   }
 
   @Test
+  void a_limit_on_growth_does_not_shrink_the_window() {
+    reader.forward(0, 64 * MIB);
+    reader.requested.addAll(reader.streams.onStall(GIB, reader.limits, 16 * MIB));
+    assertThat(reader.farthest()).isEqualTo(80 * MIB);
+
+    assertThat(reader.streams.onStall(GIB, reader.limits, MIB)).isEmpty();
+    reader.forward(64 * MIB, 128 * MIB);
+    assertThat(reader.farthest() - 128 * MIB).isBetween(15 * MIB, 16 * MIB);
+  }
+
+  @Test
   void headers_records_strides_and_repeated_reads_request_nothing() {
     assertThat(reader.read(0, 4096, 2, 4096)).isZero();
     assertThat(reader.read(0, 0, 100, 4096)).isZero();
@@ -102,7 +113,7 @@ class ReadAheadPlannerTest {
     reader.forward(0, 64 * MIB);
     assertThat(reader.farthest() - 64 * MIB).isBetween(3 * MIB, ReadAheadPlanner.WINDOW_INITIAL);
     for (int i = 0; i < 5; i++) {
-      reader.requested.addAll(reader.streams.onStall(GIB, reader.limits));
+      reader.requested.addAll(reader.streams.onStall(GIB, reader.limits, WINDOW));
     }
     reader.forward(64 * MIB, 65 * MIB);
     assertThat(reader.farthest() - 65 * MIB).isBetween(WINDOW - MIB, WINDOW);
@@ -218,7 +229,7 @@ class ReadAheadPlannerTest {
 
   @Test
   void ascending_tensors_that_are_each_copied_backward_are_a_forward_stream() {
-    reader.requested.addAll(reader.streams.onStall(GIB, reader.limits));
+    reader.requested.addAll(reader.streams.onStall(GIB, reader.limits, WINDOW));
     for (long at = 0; at < 80 * MIB; at += 8 * MIB) {
       reader.backward(at, at + 8 * MIB);
       assertThat(at == 0 || reader.wasRequested(at + 16 * MIB - 1)).as("after %d", at).isTrue();

@@ -35,8 +35,9 @@ public final class ReadPatternTracker {
   }
 
   /** See {@link ReadAheadPlanner#onStall}. */
-  public synchronized List<FileRange> stalled(long fileLength, ReadAheadLimits limits) {
-    return streams.onStall(fileLength, limits);
+  public synchronized List<FileRange> stalled(
+      long fileLength, ReadAheadLimits limits, long grownBytesMax) {
+    return streams.onStall(fileLength, limits, grownBytesMax);
   }
 
   /** The keys of the ranges that no active stream is going to read. */

@@ -59,6 +59,15 @@ final class FileReadAhead {
         window, share, STREAM_BYTES, stream.readAheadBytesMax());
   }
 
+  /**
+   * The size up to which a stall may grow the window. While prefetches queue, more than an equal
+   * share would only take memory and delay other files.
+   */
+  long grownWindowBytesMax() {
+    int files = cache.hasPrefetchBacklog() ? Math.max(1, streamedFiles.get()) : 1;
+    return cache.usefulReadAheadBytes() / files;
+  }
+
   /** Holds a block that a stream is about to read or prefetch. */
   synchronized void hold(SliceBlockId id, FileRange range, ReadPatternTracker stream) {
     lastReadNanos = System.nanoTime();

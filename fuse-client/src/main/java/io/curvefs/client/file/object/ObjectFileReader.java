@@ -302,7 +302,10 @@ final class ObjectFileReader {
 
   private void growWindowIfStalled(ReadContext read, SliceBlockId id) {
     if (!store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
-      for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
+      List<FileRange> ahead =
+          read.stream.stalled(
+              read.fileLength, readAhead.limits(read.stream), readAhead.grownWindowBytesMax());
+      for (FileRange range : ahead) {
         prefetch(read.stream, range, ReadPattern.LONG_RUN);
       }
     }

@@ -93,7 +93,7 @@ final class VolumeFile implements FileIo {
       List<FileRange> ahead = new ArrayList<>(advice.ahead());
       // a device has little latency, so the window simply grows to its limit
       if (advice.pattern() == ReadPattern.LONG_RUN) {
-        ahead.addAll(stream.stalled(attributes.length(), limits));
+        ahead.addAll(stream.stalled(attributes.length(), limits, limits.windowBytes()));
       }
       for (FileRange range : ahead) {
         store.readAhead().fetch(clean, range, attributes.length());
