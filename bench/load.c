@@ -64,6 +64,14 @@ static void do_read(struct item *i) {
   close(fd);
 }
 
+// Reads a file from the file system, even if it is in the page cache.
+static void do_reread(struct item *i) {
+  int fd = checked(open(i->path, O_RDONLY), i);
+  if ((errno = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED))) err(1, "%s", i->path);
+  if (!matches(fd, i)) wrong_bytes += i->length;
+  close(fd);
+}
+
 // Reads a range. Each thread keeps a few files open, as a data loader does.
 static void do_record(struct item *i) {
   static _Thread_local struct slot { const char *path; int fd; } slots[OPEN_FILES];
@@ -107,7 +115,7 @@ static void do_unlink(struct item *i) { checked(unlink(i->path), i); }
 
 static struct operation { const char *name; void (*run)(struct item *); } operations[] = {
     {"create", do_create}, {"read", do_read},     {"record", do_record}, {"stat", do_stat}, {"list", do_list},
-    {"rename", do_rename}, {"unlink", do_unlink}, {"open", do_open},     {NULL, NULL}};
+    {"rename", do_rename}, {"unlink", do_unlink}, {"open", do_open},     {"reread", do_reread}, {NULL, NULL}};
 
 static void *work(void *operation) {
   if (!(buffer = malloc(PIECE))) err(1, "buffer");

@@ -37,7 +37,7 @@ class Load:
     def run(self, operation: str, directory: Path) -> Json:
         done = self.host.run(self.program, operation, directory, self.threads, self.list)
         cost = {"cpu_seconds": {"command": done.cpu_seconds}}
-        moved = self.bytes if operation in ("create", "read", "record") else 0
+        moved = self.bytes if operation in ("create", "read", "reread", "record") else 0
         return {"operations": self.count, "bytes": moved, **cost, **json.loads(done.output)}
 
 

@@ -1,17 +1,21 @@
 package io.curvefs.cache.memory;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
-import java.util.LinkedHashMap;
-import java.util.Objects;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An LRU cache of blocks. Thread-safe. The lock is held while an evicted block moves to the next
- * segment, so that lookups never miss it. Lock order: this, then any lock that the next segment
- * takes.
+ * A cache of blocks that approximates LRU by second-chance (CLOCK) eviction, and so needs no lock.
+ * Thread-safe.
+ *
+ * <p>Invariant: only the thread that has taken an entry from the queue removes it from the map. An
+ * evicted block enters the next segment first, so that lookups never miss it.
  */
 final class LruBlockSegment {
   private final long bytesMax;
@@ -19,12 +23,23 @@ final class LruBlockSegment {
   /** Receives an evicted block and ownership of its reference. */
   private final BiConsumer<SliceBlockId, PagedBytes> onEvict;
 
-  @GuardedBy("this")
-  private final LinkedHashMap<SliceBlockId, PagedBytes> blocks =
-      new LinkedHashMap<>(16, 0.75f, true);
+  private final Map<SliceBlockId, CachedBlock> blocks = new ConcurrentHashMap<>();
 
-  @GuardedBy("this")
-  private long bytes;
+  /** Oldest first. */
+  private final Queue<CachedBlock> queue = new ConcurrentLinkedQueue<>();
+
+  private final AtomicLong bytes = new AtomicLong();
+
+  private static final class CachedBlock {
+    final SliceBlockId id;
+    final PagedBytes content;
+    volatile boolean wasRead;
+
+    CachedBlock(SliceBlockId id, PagedBytes content) {
+      this.id = id;
+      this.content = content;
+    }
+  }
 
   LruBlockSegment(long bytesMax, BiConsumer<SliceBlockId, PagedBytes> onEvict) {
     this.bytesMax = bytesMax;
@@ -32,16 +47,20 @@ final class LruBlockSegment {
   }
 
   /** Returns the content with a reference for the caller, or null. */
-  synchronized @Nullable PagedBytes read(SliceBlockId id) {
-    PagedBytes content = blocks.get(id);
-    return content == null ? null : content.retain();
+  @Nullable PagedBytes read(SliceBlockId id) {
+    CachedBlock block = blocks.get(id);
+    if (block == null || !block.content.tryRetain()) {
+      return null;
+    }
+    block.wasRead = true;
+    return block.content;
   }
 
-  synchronized boolean contains(SliceBlockId id) {
+  boolean contains(SliceBlockId id) {
     return blocks.containsKey(id);
   }
 
-  synchronized int size() {
+  int size() {
     return blocks.size();
   }
 
@@ -49,33 +68,51 @@ final class LruBlockSegment {
    * Adds a block and takes ownership of the caller's reference; returns false if the block is
    * already present.
    */
-  synchronized boolean add(SliceBlockId id, PagedBytes content) {
-    if (blocks.putIfAbsent(id, content) != null) {
+  boolean add(SliceBlockId id, PagedBytes content) {
+    CachedBlock block = new CachedBlock(id, content);
+    if (blocks.putIfAbsent(id, block) != null) {
       return false;
     }
-    bytes += content.heldBytes();
-    while (bytes > bytesMax) {
-      evictOldest(onEvict);
-    }
+    bytes.addAndGet(content.heldBytes());
+    evictExcess(); // first, or the new block would lose to all that were read
+    queue.add(block);
+    evictExcess();
     return true;
   }
 
-  /** Removes a block and returns its content with this cache's reference, or null if absent. */
-  synchronized @Nullable PagedBytes remove(SliceBlockId id) {
-    PagedBytes content = blocks.remove(id);
-    if (content != null) {
-      bytes -= content.heldBytes();
+  private void evictExcess() {
+    int spared = 0;
+    CachedBlock oldest;
+    while (bytes.get() > bytesMax && (oldest = queue.poll()) != null) {
+      if (oldest.wasRead && spared++ < blocks.size()) {
+        oldest.wasRead = false;
+        queue.add(oldest);
+      } else {
+        evict(oldest, onEvict);
+      }
     }
-    return content;
   }
 
-  /** Evicts the least recently used block to {@code to}; returns false if the cache is empty. */
-  synchronized boolean evictOldest(BiConsumer<SliceBlockId, PagedBytes> to) {
-    if (blocks.isEmpty()) {
-      return false;
+  private void evict(CachedBlock block, BiConsumer<SliceBlockId, PagedBytes> to) {
+    bytes.addAndGet(-block.content.heldBytes());
+    to.accept(block.id, block.content);
+    blocks.remove(block.id);
+  }
+
+  /** Evicts a block to {@code to}, unless it is absent or another thread is moving it. */
+  void remove(SliceBlockId id, BiConsumer<SliceBlockId, PagedBytes> to) {
+    CachedBlock block = blocks.get(id);
+    if (block != null && queue.remove(block)) {
+      evict(block, to);
     }
-    SliceBlockId oldest = blocks.keySet().iterator().next();
-    to.accept(oldest, Objects.requireNonNull(remove(oldest)));
-    return true;
+  }
+
+  /** Evicts the oldest block to {@code to}; returns false if the cache is empty. */
+  boolean evictOldest(BiConsumer<SliceBlockId, PagedBytes> to) {
+    CachedBlock oldest = queue.poll();
+    if (oldest != null) {
+      evict(oldest, to);
+    }
+    return oldest != null;
   }
 }

@@ -22,9 +22,9 @@ import org.jspecify.annotations.Nullable;
  * Caches blocks in pages from the pool. Thread-safe; never blocks for pages or I/O.
  *
  * <p>A block fetched for a stream stays in the {@link ReadAheadBuffer} until it has been read.
- * Other blocks, and those that leave the buffer, go to the cache. Its <em>recent</em> half is an
- * LRU, and its <em>frequent</em> half admits by frequency (Caffeine's W-TinyLFU), so that one pass
- * over a large dataset does not evict blocks that every epoch reads.
+ * Other blocks, and those that leave the buffer, go to the cache. Its <em>recent</em> half
+ * approximates LRU, and its <em>frequent</em> half admits by frequency (Caffeine's W-TinyLFU), so
+ * that one pass over a large dataset does not evict blocks that every epoch reads.
  *
  * <p>Eviction releases only the tier's own reference; readers keep theirs. When the pool is
  * exhausted, the tier frees pages synchronously on the allocating thread.
@@ -241,10 +241,7 @@ public final class MemoryTier implements AutoCloseable {
 
   public void invalidate(SliceBlockId id) {
     readAhead.release(id);
-    PagedBytes content = recent.remove(id);
-    if (content != null) {
-      releaseContent(content);
-    }
+    recent.remove(id, (same, content) -> releaseContent(content));
     frequent.invalidate(id);
   }
 

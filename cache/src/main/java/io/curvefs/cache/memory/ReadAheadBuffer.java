@@ -1,14 +1,16 @@
 package io.curvefs.cache.memory;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.runtime.concurrent.Stripes;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -39,25 +41,29 @@ final class ReadAheadBuffer {
   private final long bytesMax;
   private final LongSupplier nanoTime;
 
-  /** Receives a released block and ownership of its reference. Called under this lock. */
+  /** Receives a released block and ownership of its reference. Called under its stripe's lock. */
   private final BiConsumer<SliceBlockId, PagedBytes> onRelease;
 
-  /** Least recently used first. */
-  @GuardedBy("this")
-  private final LinkedHashMap<SliceBlockId, BufferReservation> blocks =
-      new LinkedHashMap<>(16, 0.75f, true);
+  /** Each stripe has its least recently used block first, and its lock guards its reservations. */
+  private final Stripes<Map<SliceBlockId, BufferReservation>> stripes =
+      new Stripes<>(() -> new LinkedHashMap<>(16, 0.75f, true));
 
-  @GuardedBy("this")
-  private long reservedBytes;
+  /** The sum over all stripes; never above {@link #bytesMax}. */
+  private final AtomicLong reservedBytes = new AtomicLong();
 
-  @GuardedBy("this")
-  private int filled;
+  private final AtomicInteger filled = new AtomicInteger();
+
+  /**
+   * No block has been idle since before this time. Saves a full buffer from visiting all stripes.
+   */
+  private volatile long oldestUseNanos;
 
   ReadAheadBuffer(
       long bytesMax, LongSupplier nanoTime, BiConsumer<SliceBlockId, PagedBytes> onRelease) {
     this.bytesMax = bytesMax;
     this.nanoTime = nanoTime;
     this.onRelease = onRelease;
+    this.oldestUseNanos = nanoTime.getAsLong();
   }
 
   long bytesMax() {
@@ -65,26 +71,36 @@ final class ReadAheadBuffer {
   }
 
   /** Returns whether the block has a reservation now. */
-  synchronized boolean reserve(SliceBlockId id) {
-    if (use(id) != null) {
-      return true;
-    }
-    BufferReservation entry =
-        new BufferReservation(PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
-    while (reservedBytes + entry.heldBytes > bytesMax) {
+  boolean reserve(SliceBlockId id) {
+    while (!reserveIfFree(id)) {
       if (!releaseOldest(ABANDONED)) {
         return false;
       }
     }
-    entry.usedNanos = nanoTime.getAsLong();
-    blocks.put(id, entry);
-    reservedBytes += entry.heldBytes;
     return true;
   }
 
-  @GuardedBy("this")
+  private boolean reserveIfFree(SliceBlockId id) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      if (use(blocks, id) != null) {
+        return true;
+      }
+      int bytes = PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES;
+      long limit = bytesMax - bytes;
+      if (reservedBytes.getAndUpdate(before -> before > limit ? before : before + bytes) > limit) {
+        return false;
+      }
+      BufferReservation entry = new BufferReservation(bytes);
+      entry.usedNanos = nanoTime.getAsLong();
+      blocks.put(id, entry);
+      return true;
+    }
+  }
+
   @CanIgnoreReturnValue
-  private @Nullable BufferReservation use(SliceBlockId id) {
+  private @Nullable BufferReservation use(
+      Map<SliceBlockId, BufferReservation> blocks, SliceBlockId id) {
     BufferReservation entry = blocks.get(id);
     if (entry != null) {
       entry.usedNanos = nanoTime.getAsLong();
@@ -92,75 +108,114 @@ final class ReadAheadBuffer {
     return entry;
   }
 
-  synchronized void renew(Collection<SliceBlockId> ids) {
+  void renew(Collection<SliceBlockId> ids) {
     for (SliceBlockId id : ids) {
-      use(id);
+      Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+      synchronized (blocks) {
+        use(blocks, id);
+      }
     }
   }
 
-  synchronized boolean isReserved(SliceBlockId id) {
-    return blocks.containsKey(id);
+  boolean isReserved(SliceBlockId id) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      return blocks.containsKey(id);
+    }
   }
 
   /** Stores a block and retains it, if it has a reservation that is not yet filled. */
-  synchronized boolean fill(SliceBlockId id, PagedBytes content) {
-    BufferReservation entry = use(id);
-    if (entry == null || entry.content != null) {
-      return false;
+  boolean fill(SliceBlockId id, PagedBytes content) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      BufferReservation entry = use(blocks, id);
+      if (entry == null || entry.content != null) {
+        return false;
+      }
+      entry.content = content.retain();
+      filled.incrementAndGet();
+      return true;
     }
-    entry.content = content.retain();
-    filled++;
-    return true;
   }
 
-  synchronized boolean contains(SliceBlockId id) {
-    BufferReservation entry = use(id);
-    return entry != null && entry.content != null;
+  boolean contains(SliceBlockId id) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      BufferReservation entry = use(blocks, id);
+      return entry != null && entry.content != null;
+    }
   }
 
   /** Returns the content with a reference for the caller, or null. */
-  synchronized @Nullable PagedBytes find(SliceBlockId id) {
-    BufferReservation entry = use(id);
-    return entry == null || entry.content == null ? null : entry.content.retain();
+  @Nullable PagedBytes find(SliceBlockId id) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      BufferReservation entry = use(blocks, id);
+      return entry == null || entry.content == null ? null : entry.content.retain();
+    }
   }
 
   /** Counts bytes as read, and releases the block once all have been read. */
-  synchronized void recordConsumed(SliceBlockId id, int bytes) {
-    BufferReservation entry = use(id);
-    if (entry != null) {
-      entry.bytesRead += bytes;
-      if (entry.bytesRead >= id.length()) {
-        release(id);
+  void recordConsumed(SliceBlockId id, int bytes) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      BufferReservation entry = use(blocks, id);
+      if (entry != null) {
+        entry.bytesRead += bytes;
+        if (entry.bytesRead >= id.length()) {
+          release(id);
+        }
       }
     }
   }
 
-  synchronized void release(SliceBlockId id) {
-    BufferReservation entry = blocks.remove(id);
-    if (entry != null) {
-      reservedBytes -= entry.heldBytes;
-      if (entry.content != null) {
-        filled--;
-        onRelease.accept(id, entry.content);
+  void release(SliceBlockId id) {
+    Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
+    synchronized (blocks) {
+      BufferReservation entry = blocks.remove(id);
+      if (entry != null) {
+        reservedBytes.addAndGet(-entry.heldBytes);
+        if (entry.content != null) {
+          filled.decrementAndGet();
+          onRelease.accept(id, entry.content);
+        }
       }
     }
   }
 
-  /** Releases the least recently used block if it has been idle for this long. */
-  synchronized boolean releaseOldest(Duration idle) {
-    if (blocks.isEmpty()) {
+  /**
+   * Releases the least recently used block if it has been idle for this long, and returns whether
+   * there was one. A block that is used during the search may be released too.
+   */
+  boolean releaseOldest(Duration idle) {
+    long start = nanoTime.getAsLong();
+    if (!idle.isZero() && start - oldestUseNanos < idle.toNanos()) {
       return false;
     }
-    Map.Entry<SliceBlockId, BufferReservation> oldest = blocks.entrySet().iterator().next();
-    if (nanoTime.getAsLong() - oldest.getValue().usedNanos < idle.toNanos()) {
+    SliceBlockId oldest = null;
+    long idleNanos = 0;
+    for (Map<SliceBlockId, BufferReservation> blocks : stripes) {
+      synchronized (blocks) {
+        if (!blocks.isEmpty()) {
+          Map.Entry<SliceBlockId, BufferReservation> first = blocks.entrySet().iterator().next();
+          long age = Math.max(0, start - first.getValue().usedNanos);
+          if (age >= idleNanos) {
+            oldest = first.getKey();
+            idleNanos = age;
+          }
+        }
+      }
+    }
+    oldestUseNanos = start - idleNanos;
+    if (oldest == null || idleNanos < idle.toNanos()) {
       return false;
     }
-    release(oldest.getKey());
+    release(oldest);
     return true;
   }
 
   /** Returns the number of filled reservations. */
-  synchronized int size() {
-    return filled;
+  int size() {
+    return filled.get();
   }
 }

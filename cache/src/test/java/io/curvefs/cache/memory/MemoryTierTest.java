@@ -252,6 +252,27 @@ class MemoryTierTest {
   }
 
   @Test
+  void the_recent_segment_spares_a_block_that_was_read_and_the_newest_one() throws IOException {
+    List<SliceBlockId> evicted = new ArrayList<>();
+    LruBlockSegment recent =
+        new LruBlockSegment(
+            2L * PAGE,
+            (id, content) -> {
+              evicted.add(id);
+              content.release();
+            });
+    recent.add(block(1), TestBlocks.content(pool, block(1)));
+    recent.add(block(2), TestBlocks.content(pool, block(2)));
+    assertAndRelease(recent.read(block(1)), block(1));
+    recent.add(block(3), TestBlocks.content(pool, block(3)));
+    assertAndRelease(recent.read(block(1)), block(1));
+    assertAndRelease(recent.read(block(3)), block(3));
+    recent.add(block(4), TestBlocks.content(pool, block(4)));
+    assertThat(evicted).containsExactly(block(2), block(1));
+    while (recent.evictOldest((id, content) -> content.release())) {}
+  }
+
+  @Test
   void a_closed_tier_keeps_nothing() throws IOException {
     tier.close();
     put(block(1));

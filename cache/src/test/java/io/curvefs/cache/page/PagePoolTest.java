@@ -172,6 +172,48 @@ class PagePoolTest {
   }
 
   @Test
+  void a_concurrent_trim_never_discards_a_page_in_use() throws Exception {
+    PagePool large =
+        new PagePool(
+            200L * PagePool.PAGE_BYTES,
+            new SlabSource() {
+              @Override
+              public ByteBuffer allocate(int bytes) {
+                return SlabSource.JVM.allocate(bytes);
+              }
+
+              @Override
+              public void discard(ByteBuffer slab) {
+                for (int at = 0; at < slab.capacity(); at += PagePool.PAGE_BYTES) {
+                  slab.putInt(at, -1);
+                }
+              }
+            });
+    Threads.runAll(
+        4,
+        thread ->
+            () -> {
+              for (int round = 0; round < 2_000; round++) {
+                BufferPage[] pages = large.acquire(1 + round % 100, LONG);
+                for (BufferPage page : pages) {
+                  page.buffer().putInt(0, thread);
+                }
+                large.trim();
+                for (BufferPage page : pages) {
+                  assertThat(page.buffer().getInt(0)).isEqualTo(thread);
+                }
+                large.release(pages);
+                large.trim();
+              }
+              return null;
+            });
+    assertThat(large.acquire(200, AT_ONCE))
+        .extracting(page -> page.number)
+        .isSorted()
+        .doesNotHaveDuplicates();
+  }
+
+  @Test
   void memory_is_taken_on_demand_reused_and_returned_when_idle() throws Exception {
     int[] allocated = {0};
     int[] discarded = {0};

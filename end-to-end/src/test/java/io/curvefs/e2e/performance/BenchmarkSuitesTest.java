@@ -133,6 +133,7 @@ class BenchmarkSuitesTest {
         "authentication",
         "bucket-import",
         "first-files",
+        "lock-profile",
         "maintenance",
         "metadata-scale",
         "posix",

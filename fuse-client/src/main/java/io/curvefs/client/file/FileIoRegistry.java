@@ -1,9 +1,10 @@
 package io.curvefs.client.file;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.concurrent.Stripes;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,8 +30,8 @@ public final class FileIoRegistry<F extends FileIo> {
   private final Consumer<F> lastClosed;
   private final Predicate<F> isKept;
 
-  @GuardedBy("this")
-  private final Map<InodeId, RefCountedFile<F>> files = new HashMap<>();
+  /** A file is created, closed and removed under the lock of its stripe. */
+  private final Stripes<Map<InodeId, RefCountedFile<F>>> stripes = new Stripes<>(HashMap::new);
 
   private static final class RefCountedFile<F> {
     final F file;
@@ -51,52 +52,72 @@ public final class FileIoRegistry<F extends FileIo> {
     this.isKept = isKept;
   }
 
-  @GuardedBy("this")
-  private RefCountedFile<F> held(InodeId inode) {
+  private RefCountedFile<F> held(Map<InodeId, RefCountedFile<F>> files, InodeId inode) {
     return files.computeIfAbsent(inode, i -> new RefCountedFile<>(make.apply(i)));
   }
 
   /** See {@link FileIoProvider#open}. */
-  public synchronized F open(InodeId inode) {
-    RefCountedFile<F> held = held(inode);
-    held.openers++;
-    return held.file;
+  public F open(InodeId inode) {
+    Map<InodeId, RefCountedFile<F>> files = stripes.of(inode);
+    synchronized (files) {
+      RefCountedFile<F> held = held(files, inode);
+      held.openers++;
+      return held.file;
+    }
   }
 
   /** Retains a file without opening it. {@link #removeIfIdle} must be called later. */
-  public synchronized F retain(InodeId inode) {
-    return held(inode).file;
+  public F retain(InodeId inode) {
+    Map<InodeId, RefCountedFile<F>> files = stripes.of(inode);
+    synchronized (files) {
+      return held(files, inode).file;
+    }
   }
 
   /** See {@link FileIoProvider#find}. */
-  public synchronized @Nullable F find(InodeId inode) {
-    RefCountedFile<F> held = files.get(inode);
-    return held == null ? null : held.file;
+  public @Nullable F find(InodeId inode) {
+    Map<InodeId, RefCountedFile<F>> files = stripes.of(inode);
+    synchronized (files) {
+      RefCountedFile<F> held = files.get(inode);
+      return held == null ? null : held.file;
+    }
   }
 
   /** See {@link FileIoProvider#close(FileIo)}. */
-  public synchronized void close(FileIo file) {
-    RefCountedFile<F> held = files.get(file.inode());
-    if (held == null || held.file != file || held.openers == 0) {
-      throw new IllegalStateException("inode " + file.inode().value() + " is not open");
+  public void close(FileIo file) {
+    Map<InodeId, RefCountedFile<F>> files = stripes.of(file.inode());
+    synchronized (files) {
+      RefCountedFile<F> held = files.get(file.inode());
+      if (held == null || held.file != file || held.openers == 0) {
+        throw new IllegalStateException("inode " + file.inode().value() + " is not open");
+      }
+      held.openers--;
+      if (held.openers == 0) {
+        lastClosed.accept(held.file);
+      }
+      removeIfIdle(file.inode());
     }
-    held.openers--;
-    if (held.openers == 0) {
-      lastClosed.accept(held.file);
-    }
-    removeIfIdle(file.inode());
   }
 
   /** Removes the file if it is closed and no longer needs to be retained. */
-  public synchronized void removeIfIdle(InodeId inode) {
-    RefCountedFile<F> held = files.get(inode);
-    if (held != null && held.openers == 0 && !isKept.test(held.file)) {
-      files.remove(inode);
+  public void removeIfIdle(InodeId inode) {
+    Map<InodeId, RefCountedFile<F>> files = stripes.of(inode);
+    synchronized (files) {
+      RefCountedFile<F> held = files.get(inode);
+      if (held != null && held.openers == 0 && !isKept.test(held.file)) {
+        files.remove(inode);
+      }
     }
   }
 
-  public synchronized List<F> all() {
-    return files.values().stream().map(held -> held.file).toList();
+  public List<F> all() {
+    List<F> all = new ArrayList<>();
+    for (Map<InodeId, RefCountedFile<F>> files : stripes) {
+      synchronized (files) {
+        files.values().forEach(held -> all.add(held.file));
+      }
+    }
+    return all;
   }
 
   /**

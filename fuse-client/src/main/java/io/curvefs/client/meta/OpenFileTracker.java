@@ -1,10 +1,12 @@
 package io.curvefs.client.meta;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
+import io.curvefs.runtime.concurrent.Stripes;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -14,7 +16,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,6 +26,11 @@ import org.jspecify.annotations.Nullable;
  * that is unlinked while open. Closes are reported with the next heartbeat. Opens are numbered, so
  * a delayed close report cannot cancel a later open. A file opened from the cache is reported with
  * the next heartbeat if it is still open then. Thread-safe.
+ *
+ * <p>A local open, and the close of a file that was never reported, lock only the file's stripe.
+ * Reports and requests lock the tracker too. Invariant: a local open checks the removals and takes
+ * its number under the stripe's lock. A thread that begins a removal or reads the last number, and
+ * then visits that stripe, therefore sees every open that preceded it.
  */
 final class OpenFileTracker {
   /**
@@ -37,22 +46,35 @@ final class OpenFileTracker {
     boolean mayBeReported;
   }
 
-  @GuardedBy("this")
-  private final Map<InodeId, OpenState> open = new HashMap<>();
+  private static final class OpenStripe {
+    @GuardedBy("this")
+    final Map<InodeId, OpenState> open = new HashMap<>();
+
+    /** Files in {@link #open} that may not have been reported to the metaservers. */
+    @GuardedBy("this")
+    final Set<InodeId> unreported = new HashSet<>();
+
+    /** Closes one handle, and returns the file's state if that was the last one. */
+    @CanIgnoreReturnValue
+    synchronized @Nullable OpenState close(InodeId inode) {
+      OpenState state = open.get(inode);
+      if (state == null || --state.handles > 0) {
+        return null;
+      }
+      unreported.remove(inode);
+      return open.remove(inode);
+    }
+  }
+
+  private final Stripes<OpenStripe> stripes = new Stripes<>(OpenStripe::new);
 
   @GuardedBy("this")
   private final Map<InodeId, Long> closed = new HashMap<>();
 
-  @GuardedBy("this")
-  private long lastNumber;
-
-  /** Files in {@link #open} that may not have been reported to the metaservers. */
-  @GuardedBy("this")
-  private final Set<InodeId> unreported = new HashSet<>();
+  private final AtomicLong lastNumber;
 
   /** The scope of each in-flight request that removes directory entries. */
-  @GuardedBy("this")
-  private final List<@Nullable List<InodeId>> removals = new ArrayList<>();
+  private final List<@Nullable List<InodeId>> removals = new CopyOnWriteArrayList<>();
 
   /** The number of in-flight reports of open files. */
   @GuardedBy("this")
@@ -78,7 +100,7 @@ final class OpenFileTracker {
 
   /** Creates the tracker, with one open for each inherited handle and each inherited hold. */
   OpenFileTracker(MountState state) {
-    lastNumber = state.generation() << GENERATION_SHIFT;
+    lastNumber = new AtomicLong(state.generation() << GENERATION_SHIFT);
     for (RecordKind kind : List.of(RecordKind.FILE_HANDLE, RecordKind.HELD_FILE)) {
       state.inherited(kind).forEach(record -> inherit(new InodeId(record.get(0))));
     }
@@ -86,8 +108,11 @@ final class OpenFileTracker {
 
   /** Records an open of an earlier worker, which may or may not have reported it. */
   synchronized void inherit(InodeId inode) {
-    opened(inode, ++lastNumber);
-    unreported.add(inode);
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      opened(inode, lastNumber.incrementAndGet());
+      stripe.unreported.add(inode);
+    }
   }
 
   /**
@@ -95,8 +120,9 @@ final class OpenFileTracker {
    * #endOpen}.
    */
   synchronized long beginOpen() {
-    inFlightOpens.add(++lastNumber);
-    return lastNumber;
+    long number = lastNumber.incrementAndGet();
+    inFlightOpens.add(number);
+    return number;
   }
 
   /**
@@ -112,18 +138,21 @@ final class OpenFileTracker {
    * granted the open and it must be reported again.
    */
   synchronized void opened(InodeId inode, long number) {
-    OpenState state = open.computeIfAbsent(inode, i -> new OpenState());
-    state.handles++;
-    // A later open may have been closed before this response arrived; reporting that close would
-    // also close this open.
-    Long closedSince = closed.remove(inode);
-    long last = closedSince == null ? number : Math.max(number, closedSince);
-    state.lastNumber = Math.max(state.lastNumber, last);
-    state.mayBeReported = true;
-    if (number <= lastInFullReport) {
-      unreported.add(inode);
-    } else {
-      unreported.remove(inode);
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.computeIfAbsent(inode, i -> new OpenState());
+      state.handles++;
+      // A later open may have been closed before this response arrived; reporting that close would
+      // also close this open.
+      Long closedSince = closed.remove(inode);
+      long last = closedSince == null ? number : Math.max(number, closedSince);
+      state.lastNumber = Math.max(state.lastNumber, last);
+      state.mayBeReported = true;
+      if (number <= lastInFullReport) {
+        stripe.unreported.add(inode);
+      } else {
+        stripe.unreported.remove(inode);
+      }
     }
   }
 
@@ -133,12 +162,12 @@ final class OpenFileTracker {
    *
    * @param scope the inodes that it may remove without a recall, or null for all
    */
-  synchronized void beginRemoval(@Nullable List<InodeId> scope) {
+  void beginRemoval(@Nullable List<InodeId> scope) {
     removals.add(scope);
   }
 
   /** Marks the end of a removal. Must follow each {@link #beginRemoval}. */
-  synchronized void endRemoval(@Nullable List<InodeId> scope) {
+  void endRemoval(@Nullable List<InodeId> scope) {
     removals.remove(scope);
   }
 
@@ -147,30 +176,39 @@ final class OpenFileTracker {
    *
    * @return false if the caller must send an open request instead
    */
-  synchronized boolean openLocally(InodeId inode) {
-    OpenState state = open.get(inode);
-    if (state == null
-        && !removals.isEmpty()
-        && removals.stream().anyMatch(scope -> scope == null || scope.contains(inode))) {
-      return false;
+  boolean openLocally(InodeId inode) {
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.get(inode);
+      if (state == null
+          && !removals.isEmpty()
+          && removals.stream().anyMatch(scope -> scope == null || scope.contains(inode))) {
+        return false;
+      }
+      if (state == null) {
+        state = new OpenState();
+        state.lastNumber = lastNumber.incrementAndGet();
+        stripe.open.put(inode, state);
+        stripe.unreported.add(inode);
+      }
+      state.handles++;
+      return true;
     }
-    if (state == null) {
-      state = new OpenState();
-      state.lastNumber = ++lastNumber;
-      open.put(inode, state);
-      unreported.add(inode);
-    }
-    state.handles++;
-    return true;
   }
 
-  synchronized void close(InodeId inode) {
-    OpenState state = open.get(inode);
-    if (state != null && --state.handles == 0) {
-      open.remove(inode);
-      unreported.remove(inode);
-      if (state.mayBeReported) {
-        closed.merge(inode, state.lastNumber, Math::max);
+  void close(InodeId inode) {
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.get(inode);
+      if (state == null || state.handles > 1 || !state.mayBeReported) {
+        stripe.close(inode);
+        return;
+      }
+    }
+    synchronized (this) {
+      OpenState last = stripe.close(inode);
+      if (last != null && last.mayBeReported) {
+        closed.merge(inode, last.lastNumber, Math::max);
       }
     }
   }
@@ -179,10 +217,15 @@ final class OpenFileTracker {
   record FullReport(List<OpenInode> opened, long upTo) {}
 
   synchronized FullReport fullReport() {
+    lastInFullReport = lastNumber.get(); // first, because local opens continue during the scan
     List<OpenInode> opened = new ArrayList<>();
-    open.forEach((inode, state) -> opened.add(markReported(inode, state)));
-    lastInFullReport = lastNumber;
-    return new FullReport(opened, inFlightOpens.isEmpty() ? lastNumber : inFlightOpens.first() - 1);
+    for (OpenStripe stripe : stripes) {
+      synchronized (stripe) {
+        stripe.open.forEach((inode, state) -> opened.add(markReported(inode, state)));
+      }
+    }
+    return new FullReport(
+        opened, inFlightOpens.isEmpty() ? lastInFullReport : inFlightOpens.first() - 1);
   }
 
   /**
@@ -250,12 +293,25 @@ final class OpenFileTracker {
   }
 
   /** Whether the file is open but may not have been reported to the metaservers. */
-  synchronized boolean isUnreported(@Nullable InodeId inode) {
-    return inode != null && unreported.contains(inode);
+  boolean isUnreported(@Nullable InodeId inode) {
+    if (inode == null) {
+      return false;
+    }
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      return stripe.unreported.contains(inode);
+    }
   }
 
-  synchronized boolean hasUnreportedOpens() {
-    return !unreported.isEmpty();
+  boolean hasUnreportedOpens() {
+    for (OpenStripe stripe : stripes) {
+      synchronized (stripe) {
+        if (!stripe.unreported.isEmpty()) {
+          return true;
+        }
+      }
+    }
+    return false;
   }
 
   /**
@@ -264,10 +320,14 @@ final class OpenFileTracker {
   synchronized List<OpenInode> beginOpenReport() {
     openReportsInFlight++;
     List<OpenInode> held = new ArrayList<>();
-    for (InodeId inode : unreported) {
-      OpenState state = open.get(inode);
-      if (state != null) {
-        held.add(markReported(inode, state));
+    for (OpenStripe stripe : stripes) {
+      synchronized (stripe) {
+        for (InodeId inode : stripe.unreported) {
+          OpenState state = stripe.open.get(inode);
+          if (state != null) {
+            held.add(markReported(inode, state));
+          }
+        }
       }
     }
     return held;
@@ -282,9 +342,12 @@ final class OpenFileTracker {
     openReportsInFlight--;
     for (OpenInode told : known) {
       InodeId inode = new InodeId(told.getInode());
-      OpenState state = open.get(inode);
-      if (state != null && state.lastNumber == told.getNumber()) {
-        unreported.remove(inode);
+      OpenStripe stripe = stripes.of(inode);
+      synchronized (stripe) {
+        OpenState state = stripe.open.get(inode);
+        if (state != null && state.lastNumber == told.getNumber()) {
+          stripe.unreported.remove(inode);
+        }
       }
     }
   }

@@ -83,8 +83,7 @@ final class SessionKeeper implements AutoCloseable {
   @GuardedBy("refreshing")
   private long refreshes;
 
-  @GuardedBy("this")
-  private @Nullable ClientSession current;
+  private volatile @Nullable ClientSession current; // written under the lock
 
   /**
    * The permanent error that callers get instead of waiting for a session: the file system was
@@ -329,8 +328,9 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /** Returns the current session without waiting, or null if there is none. */
-  synchronized @Nullable ClientSession currentNow() {
-    return current != null && current.isCurrent() ? current : null;
+  @Nullable ClientSession currentNow() {
+    ClientSession session = current;
+    return session != null && session.isCurrent() ? session : null;
   }
 
   /** Whether this session's lease is certain to be valid now. */

@@ -1,6 +1,5 @@
 package io.curvefs.client.state;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.lang.invoke.VarHandle;
 import java.lang.ref.Reference;
@@ -9,8 +8,10 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An array of 128-byte slots in memory that outlives the process. Slot 0 is the header. Word 0 of
@@ -48,11 +49,10 @@ final class RecordStore {
    */
   private volatile long[] addresses = {};
 
-  @GuardedBy("this")
-  private int[] free = new int[CHUNK_SLOTS];
+  /** A lock-free stack of the free slots. Nodes are never reused, which rules out ABA races. */
+  private final AtomicReference<@Nullable FreeSlot> free = new AtomicReference<>();
 
-  @GuardedBy("this")
-  private int freeCount;
+  private record FreeSlot(int slot, @Nullable FreeSlot next) {}
 
   /**
    * Opens the store.
@@ -102,23 +102,33 @@ final class RecordStore {
     return (get(slot, 0) & (BYTES | CONTINUATION)) == 0 ? 0 : (int) get(slot, NEXT);
   }
 
-  private synchronized int allocate() {
-    if (freeCount == 0) {
+  private int allocate() {
+    while (true) {
+      FreeSlot top = free.get();
+      if (top == null) {
+        growIfFull();
+      } else if (free.compareAndSet(top, top.next)) {
+        return top.slot;
+      }
+    }
+  }
+
+  private synchronized void growIfFull() {
+    if (free.get() == null) {
       int first = chunks.size() * CHUNK_SLOTS;
       addChunk();
       for (int slot = first + CHUNK_SLOTS - 1; slot >= first; slot--) {
         release(slot);
       }
     }
-    return free[--freeCount];
   }
 
-  private synchronized void release(int slot) {
+  private void release(int slot) {
     set(slot, 0, 0);
-    if (freeCount == free.length) {
-      free = Arrays.copyOf(free, 2 * freeCount);
-    }
-    free[freeCount++] = slot;
+    FreeSlot top;
+    do {
+      top = free.get();
+    } while (!free.compareAndSet(top, new FreeSlot(slot, top)));
   }
 
   /** Adds a record and returns its slot. */
@@ -201,8 +211,16 @@ final class RecordStore {
     VarHandle.releaseFence();
   }
 
-  /** Returns a copy of the whole store. */
-  synchronized byte[] toBytes() {
+  /** Returns a copy of the whole store, repeated until no other thread has changed it meanwhile. */
+  byte[] toBytes() {
+    byte[] image;
+    do {
+      image = copy();
+    } while (!Arrays.equals(image, copy()));
+    return image;
+  }
+
+  private synchronized byte[] copy() {
     byte[] image = new byte[chunks.size() * CHUNK_BYTES];
     for (int i = 0; i < chunks.size(); i++) {
       chunks.get(i).get(0, image, i * CHUNK_BYTES, CHUNK_BYTES);

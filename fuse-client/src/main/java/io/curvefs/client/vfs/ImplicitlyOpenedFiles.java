@@ -1,8 +1,8 @@
 package io.curvefs.client.vfs;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.concurrent.Stripes;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -11,14 +11,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Opens files implicitly for a kernel that sends no open and close requests. A file is opened by
- * its first read. It is closed when it has been read to its end, when {@link #FILES_MAX} other
- * files have been read since, or after a minute without reads. Thread-safe.
+ * its first read. It is closed when it has been read to its end, when about {@link #FILES_MAX}
+ * other files have been read since, or after a minute without reads. Thread-safe.
  */
 final class ImplicitlyOpenedFiles {
   private static final Logger log = LoggerFactory.getLogger(ImplicitlyOpenedFiles.class);
@@ -35,12 +36,11 @@ final class ImplicitlyOpenedFiles {
   private final Opener opener;
   private final OpenFiles files;
 
-  /** In least-recently-used order. */
-  @GuardedBy("this")
-  private final Map<InodeId, ImplicitHandle> open = new LinkedHashMap<>(64, 0.75f, true);
+  /** Each stripe is in least-recently-used order, and its lock guards its handles. */
+  private final Stripes<Map<InodeId, ImplicitHandle>> stripes =
+      new Stripes<>(() -> new LinkedHashMap<>(16, 0.75f, true));
 
-  @GuardedBy("this")
-  private boolean idleScanScheduled;
+  private final AtomicBoolean idleScanScheduled = new AtomicBoolean();
 
   @FunctionalInterface
   interface Opener {
@@ -82,17 +82,15 @@ final class ImplicitlyOpenedFiles {
     long handle = opener.open(inode);
     List<ImplicitHandle> closed = new ArrayList<>();
     ImplicitHandle use;
-    synchronized (this) {
+    Map<InodeId, ImplicitHandle> open = stripes.of(inode);
+    synchronized (open) {
       use = join(inode);
       if (use == null) {
         use = new ImplicitHandle(inode, handle);
         use.readers = 1;
-        if (!idleScanScheduled) {
-          idleScanScheduled = true;
-          closeIdleLater();
-        }
         open.put(inode, use);
-        evictExcess(closed);
+        closeIdleLater();
+        evictExcess(open, closed);
       } else {
         closed.add(new ImplicitHandle(inode, handle)); // another thread was faster
       }
@@ -101,18 +99,20 @@ final class ImplicitlyOpenedFiles {
     return use;
   }
 
-  private synchronized @Nullable ImplicitHandle join(InodeId inode) {
-    ImplicitHandle use = open.get(inode);
-    if (use != null) {
-      use.readers++;
+  private @Nullable ImplicitHandle join(InodeId inode) {
+    Map<InodeId, ImplicitHandle> open = stripes.of(inode);
+    synchronized (open) {
+      ImplicitHandle use = open.get(inode);
+      if (use != null) {
+        use.readers++;
+      }
+      return use;
     }
-    return use;
   }
 
-  @GuardedBy("this")
-  private void evictExcess(List<ImplicitHandle> into) {
+  private static void evictExcess(Map<InodeId, ImplicitHandle> open, List<ImplicitHandle> into) {
     Iterator<ImplicitHandle> oldestFirst = open.values().iterator();
-    while (open.size() > FILES_MAX && oldestFirst.hasNext()) {
+    while (open.size() > FILES_MAX / Stripes.COUNT && oldestFirst.hasNext()) {
       ImplicitHandle use = oldestFirst.next();
       if (use.readers == 0) {
         oldestFirst.remove();
@@ -128,7 +128,8 @@ final class ImplicitlyOpenedFiles {
    *     reopens the file
    */
   void end(ImplicitHandle use, boolean reachedEnd) throws IOException {
-    synchronized (this) {
+    Map<InodeId, ImplicitHandle> open = stripes.of(use.inode);
+    synchronized (open) {
       use.readers--;
       use.usedAt = System.nanoTime();
       use.finished |= reachedEnd;
@@ -151,14 +152,21 @@ final class ImplicitlyOpenedFiles {
   }
 
   /** Removes and returns the files that have not been read since the given time. */
-  private synchronized List<ImplicitHandle> takeIdleSince(long nanos) {
+  private List<ImplicitHandle> takeIdleSince(long nanos) {
     List<ImplicitHandle> idle = new ArrayList<>();
-    open.values().removeIf(use -> use.readers == 0 && use.usedAt - nanos <= 0 && idle.add(use));
+    for (Map<InodeId, ImplicitHandle> open : stripes) {
+      synchronized (open) {
+        open.values().removeIf(use -> use.readers == 0 && use.usedAt - nanos <= 0 && idle.add(use));
+      }
+    }
     return idle;
   }
 
   private void closeIdleLater() {
-    CompletableFuture.delayedExecutor(IDLE_SECONDS, TimeUnit.SECONDS).execute(this::closeLongIdle);
+    if (!idleScanScheduled.get() && !idleScanScheduled.getAndSet(true)) {
+      CompletableFuture.delayedExecutor(IDLE_SECONDS, TimeUnit.SECONDS)
+          .execute(this::closeLongIdle);
+    }
   }
 
   private void closeLongIdle() {
@@ -167,10 +175,12 @@ final class ImplicitlyOpenedFiles {
     } catch (IOException e) {
       log.warn("cannot close idle files: {}", e.getMessage());
     }
-    synchronized (this) {
-      idleScanScheduled = !open.isEmpty();
-      if (idleScanScheduled) {
-        closeIdleLater();
+    idleScanScheduled.set(false);
+    for (Map<InodeId, ImplicitHandle> open : stripes) {
+      synchronized (open) {
+        if (!open.isEmpty()) {
+          closeIdleLater();
+        }
       }
     }
   }

@@ -7,6 +7,7 @@ import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.concurrent.Stripes;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -23,7 +24,7 @@ public final class KernelCacheTracker implements FileDataListener {
 
   private final InodeMap<CachedVersions> versions;
 
-  private final Object lengthLock = new Object();
+  private final Stripes<Object> lengthLocks = new Stripes<>(Object::new);
   private final OpenFileLengths lengths = new OpenFileLengths();
 
   private volatile @Nullable StalePageListener stalePageListener;
@@ -195,7 +196,7 @@ public final class KernelCacheTracker implements FileDataListener {
    * second invalidation would make the kernel discard the length that the first opener is fetching.
    */
   void refreshLength(InodeId inode, long version, Runnable invalidate) {
-    synchronized (lengthLock) {
+    synchronized (lengthLocks.of(inode)) {
       if (versionsOf(inode).length != version) {
         invalidate.run();
         versions.update(inode, before -> new CachedVersions(version, orNothing(before).pages));

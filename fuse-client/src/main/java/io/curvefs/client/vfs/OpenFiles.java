@@ -1,6 +1,5 @@
 package io.curvefs.client.vfs;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadPatternTracker;
@@ -12,8 +11,10 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.concurrent.Stripes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -47,8 +48,8 @@ final class OpenFiles {
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
 
-  @GuardedBy("this")
-  private final Map<InodeId, SharedFileState> files = new HashMap<>();
+  /** A file is present exactly while it has handles. Both change under the lock of its stripe. */
+  private final Stripes<Map<InodeId, SharedFileState>> stripes = new Stripes<>(HashMap::new);
 
   private static final class SharedFileState {
     final FileIo data;
@@ -66,7 +67,7 @@ final class OpenFiles {
     /** Held shared by writes, and exclusively while holes are filled with zeros. */
     final ReadWriteLock writing = new ReentrantReadWriteLock();
 
-    /** Null until the file is opened for writing. Set under the lock of the {@link OpenFiles}. */
+    /** Null until the file is opened for writing. Set under the lock of its stripe. */
     volatile @Nullable DirtyFileRecord dirty;
 
     final StaleLengthGuard staleLength = new StaleLengthGuard();
@@ -285,28 +286,35 @@ final class OpenFiles {
     handles.inherit(saved.handle(), handle);
   }
 
-  private synchronized SharedFileState acquire(InodeId inode, int generation, boolean writable) {
-    SharedFileState shared = files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id)));
-    shared.handles++;
-    kernelCache.lengths().add(inode);
-    shared.generation = Math.max(shared.generation, generation);
-    if (writable && shared.dirty == null) {
-      DirtyFileRecord dirty = new DirtyFileRecord(state, inode, shared.staleLength::onDataLost);
-      shared.dirty = dirty;
-      shared.races.enable();
-      shared.data.setDurabilityListener(dirty);
+  private SharedFileState acquire(InodeId inode, int generation, boolean writable) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState shared =
+          files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id)));
+      shared.handles++;
+      kernelCache.lengths().add(inode);
+      shared.generation = Math.max(shared.generation, generation);
+      if (writable && shared.dirty == null) {
+        DirtyFileRecord dirty = new DirtyFileRecord(state, inode, shared.staleLength::onDataLost);
+        shared.dirty = dirty;
+        shared.races.enable();
+        shared.data.setDurabilityListener(dirty);
+      }
+      return shared;
     }
-    return shared;
   }
 
-  synchronized void onTruncated(InodeId inode) {
-    SharedFileState file = files.get(inode);
-    if (file != null) {
-      DirtyFileRecord dirty = file.dirty;
-      if (dirty != null) {
-        dirty.onTruncated();
+  void onTruncated(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState file = files.get(inode);
+      if (file != null) {
+        DirtyFileRecord dirty = file.dirty;
+        if (dirty != null) {
+          dirty.onTruncated();
+        }
+        file.staleLength.onTruncated();
       }
-      file.staleLength.onTruncated();
     }
   }
 
@@ -326,12 +334,22 @@ final class OpenFiles {
   }
 
   /** Whether a crash would now lose data of a file that a program has open. */
-  synchronized boolean hasUndurable() {
-    return files.values().stream().anyMatch(file -> file.dirty != null && file.dirty.isDirty());
+  boolean hasUndurable() {
+    return allFiles().stream().anyMatch(file -> file.dirty != null && file.dirty.isDirty());
+  }
+
+  private List<SharedFileState> allFiles() {
+    List<SharedFileState> all = new ArrayList<>();
+    for (Map<InodeId, SharedFileState> files : stripes) {
+      synchronized (files) {
+        all.addAll(files.values());
+      }
+    }
+    return all;
   }
 
   /** Returns the files that programs have open and that have not been opened for writing. */
-  synchronized Set<InodeId> openForReadingOnly() {
+  Set<InodeId> openForReadingOnly() {
     return handles.values().stream()
         .filter(handle -> handle.saved != null && handle.file.dirty == null)
         .map(handle -> handle.data.inode())
@@ -426,7 +444,8 @@ final class OpenFiles {
    */
   void publish(InodeId inode) throws IOException {
     SharedFileState shared;
-    synchronized (this) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
       shared = files.get(inode);
     }
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
@@ -463,20 +482,18 @@ final class OpenFiles {
 
   /** Whether any file, open or closed, may have uncommitted data. */
   boolean mayHaveUncommitted() {
-    synchronized (this) {
-      if (!files.isEmpty()) {
-        return true;
+    for (Map<InodeId, SharedFileState> files : stripes) {
+      synchronized (files) {
+        if (!files.isEmpty()) {
+          return true;
+        }
       }
     }
     return data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
   int dirtyCount() {
-    List<SharedFileState> open;
-    synchronized (this) {
-      open = List.copyOf(files.values());
-    }
-    return (int) open.stream().filter(shared -> shared.data.isDirty()).count();
+    return (int) allFiles().stream().filter(shared -> shared.data.isDirty()).count();
   }
 
   /**
@@ -497,7 +514,8 @@ final class OpenFiles {
     } finally {
       released.file.writers.remove(released);
       boolean last = false;
-      synchronized (this) {
+      Map<InodeId, SharedFileState> files = stripes.of(inode);
+      synchronized (files) {
         SharedFileState shared = files.get(inode);
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);

@@ -9,6 +9,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.FutureTask;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -21,6 +22,24 @@ class OpenFileTrackerTest {
     long number = files.beginOpen();
     files.opened(FILE, number);
     files.endOpen(number);
+  }
+
+  @Test
+  void a_full_report_is_complete_up_to_its_number_while_files_are_opened() throws Exception {
+    FutureTask<Boolean> opens =
+        new FutureTask<>(
+            () ->
+                LongStream.rangeClosed(1, 50_000)
+                    .mapToObj(InodeId::new)
+                    .allMatch(files::openLocally));
+    long first = files.fullReport().upTo();
+    new Thread(opens).start();
+    do {
+      OpenFileTracker.FullReport report = files.fullReport();
+      assertThat(report.opened().stream().filter(open -> open.getNumber() <= report.upTo()).count())
+          .isEqualTo(report.upTo() - first);
+    } while (!opens.isDone());
+    assertThat(opens.get()).isTrue();
   }
 
   @Test

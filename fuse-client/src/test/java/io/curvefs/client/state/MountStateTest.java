@@ -16,6 +16,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.Random;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -126,6 +127,25 @@ class MountStateTest {
       expected = contents(live);
     }
     assertThat(Files.size(file)).isEqualTo(2L * RecordStore.CHUNK_BYTES);
+  }
+
+  @Test
+  void concurrent_threads_never_share_a_slot() {
+    MountState state = MountState.inMemory();
+    LongStream.range(0, 20_000)
+        .parallel()
+        .forEach(
+            value -> {
+              StateRecord temporary = state.add(RecordKind.HELD_FILE, -1);
+              state.add(RecordKind.HELD_FILE, value);
+              temporary.remove();
+            });
+    assertThat(
+            state.afterCrash().inherited(RecordKind.HELD_FILE).stream()
+                .mapToLong(record -> record.get(0))
+                .sorted()
+                .toArray())
+        .isEqualTo(LongStream.range(0, 20_000).toArray());
   }
 
   private static List<ByteBuffer> contents(List<StateRecord> records) {

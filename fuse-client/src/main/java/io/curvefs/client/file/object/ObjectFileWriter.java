@@ -218,7 +218,9 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   void abandon() {
     synchronized (state) {
       sink.abandon();
-      store.buffer().sent(this);
+      if (state.writes() > 0) { // a reader's close must not take the limiter's mount-wide lock
+        store.buffer().sent(this);
+      }
     }
   }
 

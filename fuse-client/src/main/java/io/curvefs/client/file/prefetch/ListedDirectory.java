@@ -2,12 +2,15 @@ package io.curvefs.client.file.prefetch;
 
 import java.util.Arrays;
 
-/** The inodes of a directory in listing order, indexed by inode. Not thread-safe. */
+/**
+ * The inodes of a directory in listing order, indexed by inode. Not thread-safe, except for {@link
+ * #positionOf}.
+ */
 final class ListedDirectory {
   private static final int SIZE_MIN = 64;
 
   /** Inodes by position; 0 for an entry that is not a regular file. */
-  private long[] inodes = new long[SIZE_MIN];
+  private volatile long[] inodes = new long[SIZE_MIN];
 
   private int size;
 
@@ -15,7 +18,7 @@ final class ListedDirectory {
    * A hash table from inode to position plus one; 0 marks a free slot. Twice the size of {@link
    * #inodes}.
    */
-  private int[] table = new int[2 * SIZE_MIN];
+  private volatile int[] table = new int[2 * SIZE_MIN];
 
   int size() {
     return size;
@@ -28,14 +31,18 @@ final class ListedDirectory {
     return inodes[position];
   }
 
-  /** Returns the position of the inode, or -1. */
+  /**
+   * Returns the position of the inode, or -1. During a concurrent change, the result may be wrong.
+   */
   int positionOf(long inode) {
-    for (int slot = slotOf(inode); table[slot] != 0; slot = next(slot)) {
-      if (inodes[table[slot] - 1] == inode) {
-        return table[slot] - 1;
+    int[] slots = table;
+    long[] listed = inodes; // grows before the table, so it has every position in these slots
+    for (int slot = slotOf(inode, slots); ; slot = next(slot, slots)) {
+      int position = slots[slot] - 1;
+      if (position < 0 || listed[position] == inode) {
+        return position;
       }
     }
-    return -1;
   }
 
   boolean hasAt(int position, long[] listed) {
@@ -72,19 +79,19 @@ final class ListedDirectory {
     if (inode == 0) {
       return;
     }
-    int slot = slotOf(inode);
+    int slot = slotOf(inode, table);
     while (table[slot] != 0) {
-      slot = next(slot);
+      slot = next(slot, table);
     }
     table[slot] = position + 1;
   }
 
-  private int slotOf(long inode) {
+  private static int slotOf(long inode, int[] table) {
     long mixed = inode * 0x9E3779B97F4A7C15L; // spreads adjacent inode numbers
     return (int) (mixed >>> 32) & (table.length - 1);
   }
 
-  private int next(int slot) {
+  private static int next(int slot, int[] table) {
     return (slot + 1) & (table.length - 1);
   }
 }

@@ -1,6 +1,5 @@
 package io.curvefs.client.file.prefetch;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
@@ -31,7 +30,6 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final ThreadPoolExecutor threads;
   private final DirectoryPrefetcher directories;
 
-  @GuardedBy("this")
   private final SiblingReadPredictor order = new SiblingReadPredictor();
 
   /**
@@ -76,9 +74,7 @@ public final class SiblingReadAhead implements AutoCloseable {
             .map(DirectoryEntry::getDentry)
             .mapToLong(entry -> entry.getType() == FileType.REGULAR ? entry.getChild() : 0)
             .toArray();
-    synchronized (this) {
-      order.listed(directory.value(), (int) first, inodes);
-    }
+    order.listed(directory.value(), (int) first, inodes);
   }
 
   /**
@@ -90,10 +86,7 @@ public final class SiblingReadAhead implements AutoCloseable {
    */
   public void onRead(InodeId inode, BooleanSupplier isCold) {
     directories.onRead(inode, isCold);
-    List<Long> next;
-    synchronized (this) {
-      next = order.onRead(inode.value(), this::knownLength);
-    }
+    List<Long> next = order.onRead(inode.value(), this::knownLength);
     if (!next.isEmpty()) {
       directories.onListingOrder(inode);
       threads.execute(() -> fetch(next));

@@ -2,11 +2,11 @@ package io.curvefs.client.file.prefetch;
 
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Deque;
-import java.util.Iterator;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -14,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  * Predicts which files to prefetch from the order in which files are read. Once a few files of a
  * directory are read in listing order, the following ones are prefetched, in a window that grows
  * while the order holds. Concurrent readers each have their own run. An out-of-order read starts a
- * new run, so shuffled reads trigger no prefetch. Performs no I/O. Not thread-safe.
+ * new run, so shuffled reads trigger no prefetch. Performs no I/O. Thread-safe: a read locks only
+ * its file's directory, and a listing locks the predictor first.
  */
 final class SiblingReadPredictor {
   /** A file up to this length is small: 1 MiB. */
@@ -44,10 +45,19 @@ final class SiblingReadPredictor {
   private static final int NAMES_MAX = 1 << 19;
 
   private static final class TrackedDirectory {
+    final long inode;
+
+    /** The value of {@link #clock} at the last listing or read. */
+    volatile long lastUse;
+
     final ListedDirectory order = new ListedDirectory();
 
     /** Most recently used last. */
     final Deque<SequentialRun> runs = new ArrayDeque<>();
+
+    TrackedDirectory(long inode) {
+      this.inode = inode;
+    }
   }
 
   private static final class SequentialRun {
@@ -66,9 +76,10 @@ final class SiblingReadPredictor {
     }
   }
 
-  /** By inode; most recently used last. */
-  private final LinkedHashMap<Long, TrackedDirectory> directories =
-      new LinkedHashMap<>(16, 0.75f, true);
+  private final List<TrackedDirectory> directories = new CopyOnWriteArrayList<>();
+
+  /** Advances with each listing, because only a listing evicts. */
+  private final AtomicLong clock = new AtomicLong();
 
   /**
    * Records part of a listing.
@@ -76,30 +87,43 @@ final class SiblingReadPredictor {
    * @param first the position of its first entry in the directory, 0 or more
    * @param inodes the inodes by position; 0 for an entry that is not a regular file
    */
-  void listed(long directory, int first, long[] inodes) {
+  synchronized void listed(long directory, int first, long[] inodes) {
     if (inodes.length == 0 || first + inodes.length > NAMES_MAX) {
       return;
     }
-    TrackedDirectory known = directories.getOrDefault(directory, new TrackedDirectory());
+    TrackedDirectory known =
+        directories.stream()
+            .filter(each -> each.inode == directory)
+            .findAny()
+            .orElseGet(() -> new TrackedDirectory(directory));
+    known.lastUse = clock.incrementAndGet();
     ListedDirectory order = known.order;
     if (first > order.size() || order.hasAt(first, inodes)) {
       return; // the preceding entries were evicted, or these are already recorded
     }
-    directories.putIfAbsent(directory, known);
-    if (first < order.size()) {
-      order.truncate(first);
-      known.runs.clear();
+    if (!directories.contains(known)) {
+      directories.add(known);
     }
-    order.append(inodes);
-    evictOldest();
+    synchronized (known) {
+      if (first < order.size()) {
+        order.truncate(first);
+        known.runs.clear();
+      }
+      order.append(inodes);
+    }
+    evictOldest(known);
   }
 
-  private void evictOldest() {
-    long names = directories.values().stream().mapToLong(d -> d.order.size()).sum();
-    Iterator<TrackedDirectory> oldest = directories.values().iterator();
+  private void evictOldest(TrackedDirectory kept) {
+    long names = directories.stream().mapToLong(d -> d.order.size()).sum();
     while (directories.size() > DIRECTORIES_MAX || (names > NAMES_MAX && directories.size() > 1)) {
-      names -= oldest.next().order.size();
-      oldest.remove();
+      TrackedDirectory oldest =
+          directories.stream()
+              .filter(d -> d.inode != kept.inode)
+              .min(Comparator.comparingLong(d -> d.lastUse))
+              .orElseThrow();
+      names -= oldest.order.size();
+      directories.remove(oldest);
     }
   }
 
@@ -110,12 +134,13 @@ final class SiblingReadPredictor {
    * @return the inodes to prefetch, in the order in which they will be read
    */
   List<Long> onRead(long inode, LongUnaryOperator lengths) {
-    for (Map.Entry<Long, TrackedDirectory> entry : directories.entrySet()) {
-      TrackedDirectory directory = entry.getValue();
-      int position = directory.order.positionOf(inode);
-      if (position >= 0) {
-        directories.get(entry.getKey()); // marks it as most recently used
-        return onRead(directory, position, lengths);
+    for (TrackedDirectory directory : directories) {
+      if (directory.order.positionOf(inode) >= 0) {
+        synchronized (directory) {
+          directory.lastUse = clock.get();
+          int position = directory.order.positionOf(inode);
+          return position < 0 ? List.of() : onRead(directory, position, lengths);
+        }
       }
     }
     return List.of();

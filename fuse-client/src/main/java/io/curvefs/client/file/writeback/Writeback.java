@@ -1,6 +1,5 @@
 package io.curvefs.client.file.writeback;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSink;
@@ -14,10 +13,10 @@ import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -36,8 +35,7 @@ public final class Writeback implements BlockSinkProvider {
   private final JournalUploadQueue uploads;
 
   /** Blocks left by an earlier mount, until their file adopts them. */
-  @GuardedBy("this")
-  private final Map<InodeId, List<StagedBlock>> recovered = new LinkedHashMap<>();
+  private final Map<InodeId, List<StagedBlock>> recovered = new ConcurrentSkipListMap<>();
 
   private Writeback(
       Journal journal,
@@ -119,10 +117,7 @@ public final class Writeback implements BlockSinkProvider {
   public BlockSink of(InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
     JournaledBlockUploader commits =
         new JournaledBlockUploader(store, inode, chunks, state, uploads, drained);
-    List<StagedBlock> blocks;
-    synchronized (this) {
-      blocks = recovered.remove(inode);
-    }
+    List<StagedBlock> blocks = recovered.remove(inode);
     if (blocks != null) {
       commits.recover(blocks);
       uploads.reconcile(commits::reconcile);
@@ -131,7 +126,7 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   @Override
-  public synchronized List<InodeId> recoveredFiles() {
+  public List<InodeId> recoveredFiles() {
     return List.copyOf(recovered.keySet());
   }
 

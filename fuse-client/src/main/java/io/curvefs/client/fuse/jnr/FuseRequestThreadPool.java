@@ -69,15 +69,26 @@ final class FuseRequestThreadPool {
 
   void start() {
     for (int i = 0; i < minThreads; i++) {
-      add();
+      startThread(countThread());
     }
     AbandonableCallRunner.daemon("fuse-watch", this::watch).start();
   }
 
-  private synchronized void add() {
-    AbandonableCallRunner.daemon("fuse-" + size, this::serve).start();
-    size = size + 1;
+  /** Counts a thread that is about to start, and returns its number. */
+  private synchronized int countThread() {
     running++;
+    size = size + 1;
+    return size - 1;
+  }
+
+  /** Called without the lock, because a start waits until the new thread is scheduled. */
+  private void startThread(int number) {
+    try {
+      AbandonableCallRunner.daemon("fuse-" + number, this::serve).start();
+    } catch (OutOfMemoryError e) {
+      onExit(ExitReason.FAILED);
+      throw e;
+    }
   }
 
   private void serve() {
@@ -85,15 +96,17 @@ final class FuseRequestThreadPool {
     try {
       exit = loop.get();
     } finally {
-      synchronized (this) {
-        unmounted |= exit == ExitReason.UNMOUNTED;
-        if (exit != ExitReason.RETIRED) {
-          size = size - 1;
-        }
-        running--;
-        notifyAll();
-      }
+      onExit(exit);
     }
+  }
+
+  private synchronized void onExit(ExitReason exit) {
+    unmounted |= exit == ExitReason.UNMOUNTED;
+    if (exit != ExitReason.RETIRED) {
+      size = size - 1;
+    }
+    running--;
+    notifyAll();
   }
 
   /** The calling thread has received a request. */
@@ -107,14 +120,19 @@ final class FuseRequestThreadPool {
     }
   }
 
-  private synchronized void grow() {
-    surplus = 0;
-    if (busy.get() >= size && size < THREADS_MAX && !unmounted) {
-      try {
-        add();
-      } catch (OutOfMemoryError e) { // the host's limit of threads
-        log.debug("cannot start another request thread: {}", e.getMessage());
+  private void grow() {
+    int number;
+    synchronized (this) {
+      surplus = 0;
+      if (busy.get() < size || size >= THREADS_MAX || unmounted) {
+        return;
       }
+      number = countThread();
+    }
+    try {
+      startThread(number);
+    } catch (OutOfMemoryError e) { // the host's limit of threads
+      log.debug("cannot start another request thread: {}", e.getMessage());
     }
   }
 
