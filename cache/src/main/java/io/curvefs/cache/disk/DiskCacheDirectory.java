@@ -1,5 +1,8 @@
 package io.curvefs.cache.disk;
 
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.LinkedTransferQueue;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.DiskCacheEntryId;
@@ -51,6 +54,11 @@ final class DiskCacheDirectory implements AutoCloseable {
   private final PagePool pool;
   private final Duration pageWaitMax;
   private final DiskCacheIndex index;
+
+  /** Its queue is lock-free, and gets one task for each batch of the bounded {@link AccessBuffer}. */
+  private final ThreadPoolExecutor indexThread =
+      AbandonableCallRunner.pool("curvefs-cache-index", 1, new LinkedTransferQueue<>());
+
   private final DiskHangDetector hangDetector;
   private final CircuitBreaker readBreaker;
   private final CircuitBreaker writeBreaker;
@@ -83,7 +91,8 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.namespace = options.namespace();
     this.pool = pool;
     this.pageWaitMax = options.pageWaitMax();
-    this.index = new DiskCacheIndex(options.filesMaxEach());
+    indexThread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    this.index = new DiskCacheIndex(options.filesMaxEach(), indexThread);
     this.hangDetector =
         new DiskHangDetector(
             "the disk of " + directory.root(), options.retryAfter(), nanoTime, directory::probe);
@@ -124,6 +133,11 @@ final class DiskCacheDirectory implements AutoCloseable {
 
   CacheFileWriter writer() {
     return writer;
+  }
+
+  /** For tests. */
+  DiskCacheIndex index() {
+    return index;
   }
 
   CacheIndexRefresher monitor() {
@@ -219,13 +233,14 @@ final class DiskCacheDirectory implements AutoCloseable {
       }
       readBreaker.succeeded();
       reads.increment();
-      index.recordHit(unitOf(id));
       if (file.plain() && length == id.length()) {
-        index.markPlain(id);
+        index.recordPlainHit(id);
+      } else {
+        index.recordHit(unitOf(id));
       }
     } catch (NoSuchFileException e) {
       readBreaker.succeeded();
-      index.remove(id);
+      index.recordAbsent(id);
     } catch (CorruptBlockException e) {
       readBreaker.succeeded();
       counters.errors.increment();
@@ -562,5 +577,6 @@ final class DiskCacheDirectory implements AutoCloseable {
     pool.removeReclaimer(reclaimer);
     queue.close();
     monitor.close();
+    indexThread.shutdown();
   }
 }

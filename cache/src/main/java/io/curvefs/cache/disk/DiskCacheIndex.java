@@ -1,5 +1,9 @@
 package io.curvefs.cache.disk;
 
+import io.curvefs.cache.disk.AccessBuffer.Access;
+import io.curvefs.cache.disk.AccessBuffer.Outcome;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
@@ -25,6 +29,10 @@ import org.jspecify.annotations.Nullable;
  * block is evicted for a new one only if it is overdue or accessed less often ({@link
  * FrequencySketch}); otherwise the new block is not admitted.
  *
+ * <p>Readers do not take the lock: they look entries up in concurrent maps, and append to an {@link
+ * AccessBuffer}. Every method whose outcome depends on accesses applies the buffer first, so it
+ * decides as if each had been applied at once.
+ *
  * <p>Only one thread at a time writes or deletes a block's file: from {@link #claim} to {@link
  * #recordWritten} or {@link #unclaim}, and from {@link #takeVictim} or {@link #beginDeletion} to
  * {@link #deletionEnded}. Meanwhile other writers and deleters of that block wait, and the block
@@ -46,12 +54,13 @@ final class DiskCacheIndex {
     REFUSED
   }
 
-  /**
-   * Entries by subdirectory, so that a scan can process one at a time and hold the lock only
-   * briefly.
-   */
-  @GuardedBy("this")
+  /** Entries by subdirectory, so that a scan can process one at a time. Modified under the lock. */
   private final List<Map<DiskCacheEntryId, DiskIndexEntry>> shards = new ArrayList<>();
+
+  private final AccessBuffer accesses;
+
+  /** Blocks with a buffered {@link Outcome#PLAIN_HIT}, which may have no entry yet. */
+  private final Set<DiskCacheEntryId> bufferedPlain = ConcurrentHashMap.newKeySet(AccessBuffer.BATCH);
 
   /** Number of entries in all subdirectories. */
   @GuardedBy("this")
@@ -104,11 +113,13 @@ final class DiskCacheIndex {
    * Creates an empty index.
    *
    * @param filesMax approximate maximum number of blocks
+   * @param background applies batches of buffered accesses
    */
-  DiskCacheIndex(int filesMax) {
+  DiskCacheIndex(int filesMax, Executor background) {
+    this.accesses = new AccessBuffer(() -> background.execute(this::applyAccesses));
     this.sketch = new FrequencySketch(filesMax);
     for (int shard = 0; shard <= CacheDirectory.COPIES_SHARD; shard++) {
-      shards.add(new HashMap<>());
+      shards.add(new ConcurrentHashMap<>());
     }
   }
 
@@ -119,12 +130,10 @@ final class DiskCacheIndex {
         : 1;
   }
 
-  @GuardedBy("this")
   private Map<DiskCacheEntryId, DiskIndexEntry> shardOf(DiskCacheEntryId id) {
     return shards.get(CacheDirectory.shardOf(id));
   }
 
-  @GuardedBy("this")
   private @Nullable DiskIndexEntry find(DiskCacheEntryId id) {
     return shardOf(id).get(id);
   }
@@ -140,7 +149,58 @@ final class DiskCacheIndex {
 
   // ---- accesses ----
 
-  synchronized void recordHit(DiskCacheEntryId id) {
+  void recordHit(DiskCacheEntryId id) {
+    accesses.add(id, Outcome.HIT);
+  }
+
+  /** Records a hit that also has the effect of {@link #markPlain}. */
+  void recordPlainHit(SliceBlockId id) {
+    DiskIndexEntry known = find(id);
+    if (known != null) {
+      known.plain = true;
+      recordHit(id);
+      return;
+    }
+    bufferedPlain.add(id);
+    if (!accesses.add(id, Outcome.PLAIN_HIT)) {
+      bufferedPlain.remove(id);
+    }
+  }
+
+  /** Records that a reader found no file. Takes the lock only to correct a stale entry. */
+  void recordAbsent(SliceBlockId id) {
+    if (contains(id)) {
+      remove(id);
+    } else {
+      accesses.add(id, Outcome.ABSENT); // cancels a buffered hit
+    }
+  }
+
+  /** Records a miss. The block may nevertheless be in the index. */
+  void recordMiss(DiskCacheEntryId id) {
+    accesses.add(id, Outcome.MISS);
+  }
+
+  private synchronized void applyAccesses() {
+    accesses.drainTo(this::apply);
+  }
+
+  private synchronized void apply(Access access) {
+    DiskCacheEntryId id = access.id();
+    switch (access.outcome()) {
+      case HIT -> applyHit(id);
+      case PLAIN_HIT -> {
+        applyHit(id);
+        markPlain(id);
+        bufferedPlain.remove(id);
+      }
+      case ABSENT -> removeEntry(id);
+      case MISS -> countUse(id);
+    }
+  }
+
+  @GuardedBy("this")
+  private void applyHit(DiskCacheEntryId id) {
     DiskIndexEntry known = find(id);
     if (known == null) {
       countUse(id);
@@ -153,11 +213,6 @@ final class DiskCacheIndex {
         known.linkOlderThan(sentinel);
       }
     }
-  }
-
-  /** Records a miss. The block may nevertheless be in the index. */
-  synchronized void recordMiss(DiskCacheEntryId id) {
-    countUse(id);
   }
 
   /** Records an access; returns false if it only continues the previous one. */
@@ -177,7 +232,7 @@ final class DiskCacheIndex {
    * Marks the block's file as plain (content only) and as written or verified by this process, so
    * that it is safe to read without checksum verification.
    */
-  synchronized void markPlain(SliceBlockId id) {
+  void markPlain(DiskCacheEntryId id) {
     DiskIndexEntry known = find(id);
     if (known != null) {
       known.plain = true;
@@ -185,7 +240,10 @@ final class DiskCacheIndex {
   }
 
   /** Returns whether the block is still indexed and was marked by {@link #markPlain}. */
-  synchronized boolean isPlain(SliceBlockId id) {
+  boolean isPlain(SliceBlockId id) {
+    if (bufferedPlain.contains(id)) {
+      return true;
+    }
     DiskIndexEntry known = find(id);
     return known != null && known.plain;
   }
@@ -237,6 +295,7 @@ final class DiskCacheIndex {
   @GuardedBy("this")
   private @Nullable SpaceClaimResult claimNow(
       DiskCacheEntryId id, long bytesMax, int filesMax, boolean force) {
+    applyAccesses();
     long charge = chargedBytes(id);
     DiskIndexEntry oldest = sentinel.newer;
     if (inFlight.contains(id)) {
@@ -285,6 +344,7 @@ final class DiskCacheIndex {
 
   /** Records that the claimed block has been written. */
   synchronized void recordWritten(DiskCacheEntryId id, @Nullable WarmupHold hold) {
+    applyAccesses();
     unclaim(id);
     if (find(id) == null) {
       add(id);
@@ -299,6 +359,7 @@ final class DiskCacheIndex {
 
   /** Returns the next victim, which the caller must delete, or null if all blocks are held. */
   synchronized @Nullable DiskCacheEntryId takeVictim() {
+    applyAccesses();
     DiskIndexEntry oldest = sentinel.newer;
     if (oldest == sentinel) {
       return null;
@@ -312,6 +373,7 @@ final class DiskCacheIndex {
    * Waits while another thread writes or deletes it.
    */
   synchronized void beginDeletion(DiskCacheEntryId id) throws InterruptedIOException {
+    applyAccesses();
     try {
       while (inFlight.contains(id)) {
         wait();
@@ -338,11 +400,12 @@ final class DiskCacheIndex {
    * Records the outcome of a delete. A block that remains is requeued as the most recently used.
    */
   synchronized void deletionEnded(DiskCacheEntryId id, boolean stays) {
+    applyAccesses();
     DiskIndexEntry known = find(id);
     if (known != null) {
       known.deleting = false;
       if (!stays) {
-        remove(id);
+        removeEntry(id);
       } else if (!known.isHeld() && !known.isInQueue()) {
         known.linkOlderThan(sentinel);
       }
@@ -355,6 +418,12 @@ final class DiskCacheIndex {
    * outcome.
    */
   synchronized void remove(DiskCacheEntryId id) {
+    applyAccesses();
+    removeEntry(id);
+  }
+
+  @GuardedBy("this")
+  private void removeEntry(DiskCacheEntryId id) {
     DiskIndexEntry was = find(id);
     if (was != null && !was.deleting) {
       shardOf(id).remove(id);
@@ -376,6 +445,7 @@ final class DiskCacheIndex {
   }
 
   synchronized void clear() {
+    applyAccesses();
     for (Map<DiskCacheEntryId, DiskIndexEntry> shard : shards) {
       shard.values().forEach(entry -> entry.removed = true);
       shard.clear();
@@ -397,6 +467,7 @@ final class DiskCacheIndex {
    * @return false, with nothing recorded, if another thread is writing or deleting the block
    */
   synchronized boolean hold(DiskCacheEntryId id, int job) {
+    applyAccesses();
     if (inFlight.contains(id)) {
       return false;
     }
@@ -409,6 +480,7 @@ final class DiskCacheIndex {
   }
 
   synchronized void markPinned(DiskCacheEntryId id) {
+    applyAccesses();
     DiskIndexEntry known = find(id);
     if (known != null) {
       takeFromQueue(known);
@@ -422,6 +494,7 @@ final class DiskCacheIndex {
    * @return whether it was marked as pinned
    */
   synchronized boolean markUnpinned(DiskCacheEntryId id) {
+    applyAccesses();
     DiskIndexEntry known = find(id);
     if (known == null || !known.pinned) {
       return false;
@@ -450,6 +523,7 @@ final class DiskCacheIndex {
    * holds.
    */
   synchronized void release(int job) {
+    applyAccesses();
     WarmupHeldBlockList held = heldByJob.remove(job);
     if (held != null) {
       held.entries.forEach(this::endHold);
@@ -461,6 +535,7 @@ final class DiskCacheIndex {
    * holds.
    */
   synchronized void releaseHold(DiskCacheEntryId id, int job) {
+    applyAccesses();
     WarmupHeldBlockList held = heldByJob.get(job);
     DiskIndexEntry entry = find(id);
     if (held != null && entry != null && held.entries.remove(entry)) {
@@ -508,6 +583,7 @@ final class DiskCacheIndex {
    * as unseen.
    */
   synchronized void beginScan() {
+    applyAccesses();
     scanNumber++;
   }
 
@@ -526,6 +602,7 @@ final class DiskCacheIndex {
    * @param newestFirst the files sorted by mtime, which approximates the unknown access time
    */
   synchronized void addPreexisting(List<ScannedFile> newestFirst) {
+    applyAccesses();
     long age = 0;
     for (ScannedFile found : newestFirst) {
       if (find(found.id()) == null) {
@@ -543,6 +620,7 @@ final class DiskCacheIndex {
 
   /** Adds files that other processes have written since the last scan. */
   synchronized void addWrittenByOthers(List<ScannedFile> found) {
+    applyAccesses();
     for (ScannedFile file : found) {
       if (find(file.id()) == null) {
         add(file.id());
@@ -564,7 +642,8 @@ final class DiskCacheIndex {
 
   // ---- statistics ----
 
-  synchronized boolean contains(DiskCacheEntryId id) {
+  /** Returns whether the block is indexed. A hit on an unindexed block adds it with a delay. */
+  boolean contains(DiskCacheEntryId id) {
     return find(id) != null;
   }
 
@@ -576,15 +655,18 @@ final class DiskCacheIndex {
 
   /** Returns the number of blocks and whole-file copies. */
   synchronized int blocks() {
+    applyAccesses();
     return blocks;
   }
 
   /** Returns the weighted count that applies to the file limit. */
   synchronized int files() {
+    applyAccesses();
     return files;
   }
 
   synchronized long bytes() {
+    applyAccesses();
     return bytes;
   }
 

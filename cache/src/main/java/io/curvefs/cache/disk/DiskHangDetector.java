@@ -39,7 +39,9 @@ final class DiskHangDetector {
   private final LongSupplier nanoTime;
   private final DiskAction<IOException> probe;
 
-  private final Set<InFlightOperation> inFlight = ConcurrentHashMap.newKeySet();
+  /** Large enough that each thread normally has its own bin, and so its own lock. */
+  private final Set<InFlightOperation> inFlight = ConcurrentHashMap.newKeySet(1024);
+
   private volatile long checkedAt;
 
   /** Written under the lock. */
@@ -80,6 +82,16 @@ final class DiskHangDetector {
     InFlightOperation(@Nullable SliceBlockId id, long beganAt) {
       this.id = id;
       this.beganAt = beganAt;
+    }
+
+    @Override
+    public int hashCode() {
+      return Long.hashCode(thread.getId()) * 17; // consecutive ids use different cache lines
+    }
+
+    @Override
+    public boolean equals(Object other) {
+      return this == other;
     }
   }
 

@@ -5,14 +5,14 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The entry of a block or whole-file copy in a {@link DiskCacheIndex}, and its node in the LRU
- * queue. Guarded by the index.
+ * queue. Guarded by the index, except for the volatile fields.
  */
 final class DiskIndexEntry {
   final @Nullable DiskCacheEntryId id;
   long lastUse;
   int holds;
   boolean pinned;
-  boolean plain;
+  volatile boolean plain;
   boolean removed;
 
   /** Whether its file is being deleted; it is then not in the queue. */

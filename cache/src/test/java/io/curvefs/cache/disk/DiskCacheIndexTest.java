@@ -23,7 +23,7 @@ class DiskCacheIndexTest {
   private static final long ROOM = 2 * 4096;
   private static final int JOB = 1;
 
-  private final DiskCacheIndex index = new DiskCacheIndex(1000);
+  private final DiskCacheIndex index = new DiskCacheIndex(1000, Runnable::run);
 
   private void write(SliceBlockId id) throws Exception {
     assertThat(index.claim(id, ROOM, 1000, false)).isEqualTo(SpaceClaimResult.GRANTED);
@@ -170,5 +170,27 @@ class DiskCacheIndexTest {
       queued++;
     }
     assertThat(queued).isEqualTo(index.files()).isEqualTo(5000 - 1667);
+  }
+
+  @Test
+  void a_buffered_hit_does_not_restore_a_deleted_block() throws Exception {
+    write(small(1));
+    take(1);
+    index.recordHit(small(1));
+    index.deletionEnded(small(1), false);
+    index.recordPlainHit(small(2));
+    assertThat(index.isPlain(small(2))).isTrue();
+    index.recordAbsent(small(2));
+    assertThat(index.blocks()).isZero();
+    assertThat(index.isPlain(small(2))).isFalse();
+  }
+
+  @Test
+  void accesses_beyond_the_capacity_of_the_buffer_are_dropped() {
+    DiskCacheIndex stalled = new DiskCacheIndex(1000, task -> {});
+    for (int i = 0; i < AccessBuffer.CAPACITY + 10; i++) {
+      stalled.recordHit(small(i));
+    }
+    assertThat(stalled.blocks()).isEqualTo(AccessBuffer.CAPACITY);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.cache.disk;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.cache.Threads;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.page.PagedBytes;
@@ -169,5 +170,27 @@ class DiskTierRoomTest extends OneDirectoryFixture {
     diskIsSlow.countDown();
     tier.awaitWrites(LONG);
     assertThat(tier.statistics().entries()).isEqualTo(64);
+  }
+
+  @Test
+  void reads_proceed_while_the_index_is_locked_and_count_afterwards() throws Exception {
+    store(small(1));
+    store(small(2));
+    DiskCacheIndex index = tier.stores().all().get(0).index();
+    synchronized (index) {
+      Threads.runAll(
+          4,
+          thread ->
+              () -> {
+                for (int i = 0; i < AccessBuffer.BATCH / 4; i++) {
+                  assertThat(tier.contains(small(1))).isTrue();
+                  assertAndRelease(tier.read(small(1)), small(1));
+                  assertThat(tier.read(small(3))).isNull();
+                  assertThat(tier.plainFile(small(3))).isNull();
+                }
+                return null;
+              });
+    }
+    assertThat(index.takeVictim()).isEqualTo(small(2));
   }
 }

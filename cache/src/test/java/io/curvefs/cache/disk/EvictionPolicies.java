@@ -40,7 +40,7 @@ final class EvictionPolicies {
   }
 
   static Policy diskIndex(int room) {
-    DiskCacheIndex index = new DiskCacheIndex(room);
+    DiskCacheIndex index = new DiskCacheIndex(room, Runnable::run);
     return block -> {
       SliceBlockId id = new SliceBlockId(block, 0, 4096);
       if (index.contains(id)) {
