@@ -221,11 +221,10 @@ final class CacheDirectory {
    * @throws NoSuchFileException if there is none
    */
   OpenCacheFile open(SliceBlockId id) throws IOException {
-    Path path = pathOf(id);
-    FileChannel content = FileChannel.open(path, Set.of(READ, NOFOLLOW_LINKS));
+    ReadOnlyFile content = ReadOnlyFile.open(pathOf(id));
     try {
       boolean plain = CachedBlockFileFormat.isShort(id) && content.size() == id.length();
-      ByteBuffer tail = plain ? ChecksumXattr.read(path, namespace, id) : null;
+      ByteBuffer tail = plain ? ChecksumXattr.read(content, namespace, id) : null;
       return new OpenCacheFile(content, 0, tail, plain, false);
     } catch (Throwable e) {
       content.close();
@@ -244,12 +243,10 @@ final class CacheDirectory {
       return open(id);
     }
     try {
-      FileChannel content =
-          FileChannel.open(pathOf(id), Set.of(READ, NOFOLLOW_LINKS, ExtendedOpenOption.DIRECT));
-      return new OpenCacheFile(content, 0, null, false, true);
+      return new OpenCacheFile(ReadOnlyFile.openDirect(pathOf(id)), 0, null, false, true);
     } catch (NoSuchFileException e) {
       throw e;
-    } catch (IOException | UnsupportedOperationException e) {
+    } catch (IOException e) {
       OpenCacheFile buffered = open(id); // throws if the disk itself is failing
       readsDirectly = false;
       return buffered;

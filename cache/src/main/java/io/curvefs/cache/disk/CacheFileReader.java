@@ -22,7 +22,7 @@ final class CacheFileReader {
   private CacheFileReader() {}
 
   /**
-   * Fills the buffers with verified content.
+   * Fills the direct buffers with verified content.
    *
    * @param from start offset in the block; it and the start of each buffer must be aligned to
    *     {@link CachedBlockFileFormat#CHECKSUM_UNIT_BYTES}
@@ -48,10 +48,10 @@ final class CacheFileReader {
   private static ByteBuffer readDirectly(OpenCacheFile file, SliceBlockId id, List<ByteBuffer> into)
       throws IOException {
     ByteBuffer tail = DIRECT_TAIL.get().clear();
-    ByteBuffer[] buffers = into.toArray(new ByteBuffer[into.size() + 1]);
-    buffers[into.size()] = tail;
+    List<ByteBuffer> buffers = new ArrayList<>(into);
+    buffers.add(tail);
     for (long read = 0; read <= id.length(); ) {
-      long count = read % ALIGNMENT == 0 ? file.content().read(buffers) : -1;
+      long count = read % ALIGNMENT == 0 ? file.content().read(buffers, read) : 0;
       requireMore(count);
       read += count;
     }
@@ -62,16 +62,14 @@ final class CacheFileReader {
   private static ByteBuffer readWithTail(
       OpenCacheFile file, SliceBlockId id, int from, List<ByteBuffer> into) throws IOException {
     // Read one extra byte to detect a file that is too long.
-    ByteBuffer tail = ByteBuffer.allocate(CachedBlockFileFormat.tailBytes(id) + 1);
+    ByteBuffer tail = DIRECT_TAIL.get().clear().limit(CachedBlockFileFormat.tailBytes(id) + 1);
     boolean toTheEnd = from + into.stream().mapToInt(ByteBuffer::remaining).sum() == id.length();
     if (toTheEnd) {
       List<ByteBuffer> both = new ArrayList<>(into); // a single disk read
       both.add(tail);
       read(file, from, both, 1);
     } else {
-      while (tail.remaining() > 1) {
-        requireMore(file.content().read(tail, id.length() + tail.position()));
-      }
+      read(file, id.length(), List.of(tail), 1);
       read(file, from, into, 0);
     }
     return tail.flip();
@@ -80,17 +78,16 @@ final class CacheFileReader {
   /** Fills the buffers, tolerating up to {@code missingMax} missing bytes at the end. */
   private static void read(OpenCacheFile file, int from, List<ByteBuffer> into, int missingMax)
       throws IOException {
-    if (file.offset() + from > 0) {
-      file.content().position(file.offset() + from);
-    }
-    ByteBuffer[] buffers = into.toArray(ByteBuffer[]::new);
-    while (buffers[buffers.length - 1].remaining() > missingMax) {
-      requireMore(file.content().read(buffers));
+    long at = file.offset() + from;
+    while (into.get(into.size() - 1).remaining() > missingMax) {
+      long count = file.content().read(into, at);
+      requireMore(count);
+      at += count;
     }
   }
 
   private static void requireMore(long read) throws CorruptBlockException {
-    if (read < 0) {
+    if (read == 0) {
       throw new CorruptBlockException("file is truncated");
     }
   }

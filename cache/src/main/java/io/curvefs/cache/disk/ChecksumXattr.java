@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
+import java.nio.charset.StandardCharsets;
 import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -15,6 +16,9 @@ import java.util.UUID;
  * CachedBlockFileFormat}.
  */
 final class ChecksumXattr {
+  private static final byte[] NAME =
+      ("user." + CachedBlockFileFormat.ATTRIBUTE + "\0").getBytes(StandardCharsets.US_ASCII);
+
   private ChecksumXattr() {}
 
   private static UserDefinedFileAttributeView attributes(Path file) {
@@ -40,17 +44,8 @@ final class ChecksumXattr {
    *
    * @throws CorruptBlockException if the attribute is missing or belongs to another block
    */
-  static ByteBuffer read(Path file, UUID namespace, SliceBlockId id) throws IOException {
-    UserDefinedFileAttributeView attributes = attributes(file);
-    ByteBuffer attribute = ByteBuffer.allocate(CachedBlockFileFormat.attributeBytes(id));
-    try {
-      attributes.read(CachedBlockFileFormat.ATTRIBUTE, attribute);
-    } catch (IOException e) {
-      if (attributes.list().contains(CachedBlockFileFormat.ATTRIBUTE)
-          && attributes.size(CachedBlockFileFormat.ATTRIBUTE) == attribute.capacity()) {
-        throw e; // the attribute is valid, so the disk is failing
-      }
-    }
-    return CachedBlockFileFormat.tailOf(namespace, id, attribute.flip());
+  static ByteBuffer read(ReadOnlyFile file, UUID namespace, SliceBlockId id) throws IOException {
+    ByteBuffer attribute = file.attribute(NAME, CachedBlockFileFormat.attributeBytes(id));
+    return CachedBlockFileFormat.tailOf(namespace, id, attribute);
   }
 }

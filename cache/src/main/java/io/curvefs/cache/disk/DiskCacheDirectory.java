@@ -215,7 +215,7 @@ final class DiskCacheDirectory implements AutoCloseable {
     if (hangDetector.isHanging(id) || !readBreaker.tryAcquire()) {
       return null;
     }
-    PagedBytes content = null; // set even when closing the file fails
+    PagedBytes content = null;
     try {
       OpenCacheFile file = hangDetector.call(id, () -> open(id, length == id.length()));
       try {
@@ -247,8 +247,6 @@ final class DiskCacheDirectory implements AutoCloseable {
       deleteDamaged(id);
     } catch (PagesExhaustedException | InterruptedIOException e) {
       throw e; // not a disk fault
-    } catch (ClosedByInterruptException e) {
-      return content; // not a disk fault either
     } catch (IOException e) {
       counters.errors.increment();
       directory.stopDirectReads();

@@ -9,16 +9,16 @@ import org.jspecify.annotations.Nullable;
 /**
  * An open cache file that contains a block.
  *
- * @param content channel in which the block's content starts at {@code offset}
+ * @param content file in which the block's content starts at {@code offset}
  * @param tail see {@link CachedBlockFileFormat}; null if the tail follows the content in the file
  * @param plain whether the file contains only this block's content
  * @param direct whether reads bypass the page cache and must therefore be aligned
  */
 record OpenCacheFile(
-    FileChannel content, long offset, @Nullable ByteBuffer tail, boolean plain, boolean direct)
+    ReadOnlyFile content, long offset, @Nullable ByteBuffer tail, boolean plain, boolean direct)
     implements Closeable {
   @Override
-  public void close() throws IOException {
+  public void close() {
     content.close();
   }
 }

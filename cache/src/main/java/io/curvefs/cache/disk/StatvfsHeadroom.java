@@ -32,9 +32,7 @@ final class StatvfsHeadroom implements DiskHeadroom {
     this.libc = libc;
     this.directory = directory;
     this.options = options;
-    // Only the URI has the exact bytes of a path in every locale.
-    String escaped = directory.toUri().getRawPath().replace("+", "%2B") + "%00";
-    this.pathBytes = URLDecoder.decode(escaped, ISO_8859_1).getBytes(ISO_8859_1);
+    this.pathBytes = ReadOnlyFile.cString(directory);
   }
 
   /** Loads the C library now, so that the time for it does not count as a disk hang. */

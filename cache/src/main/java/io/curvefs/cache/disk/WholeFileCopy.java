@@ -5,6 +5,8 @@ import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import java.io.InterruptedIOException;
+import io.curvefs.runtime.libc.NativeMemory;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.FileContentVersionId;
@@ -309,7 +311,10 @@ final class WholeFileCopy {
    */
   OpenCacheFile open(SliceBlockId id) throws IOException {
     long offset = offsetOf(id);
-    ByteBuffer tail = ByteBuffer.wrap(Files.readAllBytes(tailOf(id, offset)));
+    ByteBuffer tail;
+    try (ReadOnlyFile marker = ReadOnlyFile.open(tailOf(id, offset))) {
+      tail = marker.head(CachedBlockFileFormat.tailBytes(id) + 1); // detects a file that is too long
+    }
     return new OpenCacheFile(openContent(), offset, tail, false, false);
   }
 
@@ -325,14 +330,14 @@ final class WholeFileCopy {
     return place;
   }
 
-  private FileChannel openContent() throws IOException {
+  private ReadOnlyFile openContent() throws IOException {
     try {
-      return FileChannel.open(pathOf(content), READ);
+      return ReadOnlyFile.open(pathOf(content));
     } catch (NoSuchFileException e) {
       if (!refresh()) {
         throw e;
       }
-      return FileChannel.open(pathOf(content), READ); // another process has completed it
+      return ReadOnlyFile.open(pathOf(content)); // another process has completed it
     }
   }
 
@@ -427,6 +432,9 @@ final class WholeFileCopy {
       before = changes;
     }
     for (SliceBlockId id : presentBlocks()) {
+      if (Thread.currentThread().isInterrupted()) {
+        throw new InterruptedIOException("interrupted while verifying " + directory());
+      }
       if (!slotOf(id).verified && !verifyBlock(id)) {
         remove(id);
       }
@@ -457,8 +465,10 @@ final class WholeFileCopy {
   }
 
   private boolean verifyBlock(SliceBlockId id) throws IOException {
-    ByteBuffer some = ByteBuffer.allocate(16 * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES);
+    int bytes = 16 * CachedBlockFileFormat.CHECKSUM_UNIT_BYTES;
+    long memory = NativeMemory.allocateUninitialized(bytes);
     try (OpenCacheFile block = open(id)) {
+      ByteBuffer some = NativeMemory.buffer(memory, bytes);
       for (int from = 0; from < id.length(); from += some.capacity()) {
         some.clear().limit(Math.min(some.capacity(), id.length() - from));
         CacheFileReader.read(block, context.namespace, id, from, List.of(some));
@@ -467,6 +477,8 @@ final class WholeFileCopy {
       return true;
     } catch (CorruptBlockException | NoSuchFileException e) {
       return false;
+    } finally {
+      NativeMemory.free(memory);
     }
   }
 

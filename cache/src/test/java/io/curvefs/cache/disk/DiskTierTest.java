@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
+import java.net.URI;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
@@ -217,11 +218,11 @@ class DiskTierTest extends OneDirectoryFixture {
       assertThat(directory.write(BLOCK, content.buffers(), tail, false).plain()).isFalse();
       content.release();
       assertThat(directory.has(BLOCK)).isTrue();
-      byte[] read = new byte[BLOCK.length()];
+      ByteBuffer read = ByteBuffer.allocateDirect(BLOCK.length());
       try (OpenCacheFile file = directory.open(BLOCK)) {
-        CacheFileReader.read(file, NAMESPACE, BLOCK, 0, List.of(ByteBuffer.wrap(read)));
+        CacheFileReader.read(file, NAMESPACE, BLOCK, 0, List.of(read));
       }
-      assertThat(read).isEqualTo(TestBlocks.bytesOf(BLOCK));
+      assertThat(read.flip()).isEqualTo(ByteBuffer.wrap(TestBlocks.bytesOf(BLOCK)));
     } finally {
       TierFixture.run("umount", mounted.toString());
     }
@@ -427,5 +428,15 @@ class DiskTierTest extends OneDirectoryFixture {
     assertThat(written).isTrue();
     TierFixture.awaitScan(tier);
     assertThat(tier.statistics().entries()).isEqualTo(8);
+  }
+
+  @Test
+  void blocks_are_read_from_a_directory_whose_name_is_not_valid_text() throws Exception {
+    Path directory = Path.of(URI.create(parent.toUri() + "a+%FF%C3%A9"));
+    try (TierFixture fixture = new TierFixture()) {
+      DiskTier other = fixture.open(List.of(directory), 1L << 30, 1000);
+      fixture.offer(other, BLOCK);
+      assertThat(fixture.reads(other, BLOCK)).isTrue();
+    }
   }
 }

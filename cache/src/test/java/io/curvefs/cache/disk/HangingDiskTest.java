@@ -7,6 +7,7 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.runtime.libc.LibC;
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
@@ -173,8 +174,7 @@ class HangingDiskTest {
       Thread reader = thread.get();
       return reader != null
           && Arrays.stream(reader.getStackTrace())
-              .limit(3)
-              .anyMatch(frame -> frame.getMethodName().startsWith("open0"));
+              .anyMatch(frame -> frame.getClassName().startsWith(LibC.class.getName()) && frame.getMethodName().equals("open"));
     }
   }
 

@@ -168,6 +168,8 @@ public interface LibC {
 
   long llistxattr(@In byte[] path, @Out byte[] names, long size);
 
+  long fgetxattr(int descriptor, @In byte[] name, @Out byte[] value, long size);
+
   long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
 
   int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
