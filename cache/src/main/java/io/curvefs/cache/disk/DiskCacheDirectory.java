@@ -37,7 +37,6 @@ import org.jspecify.annotations.Nullable;
  * hangs. Thread-safe.
  */
 final class DiskCacheDirectory implements AutoCloseable {
-  private static final int WRITERS = 4;
   private static final Duration STORE_TIMEOUT = Duration.ofSeconds(60);
   private static final Duration DELETE_ALL_TIMEOUT = Duration.ofMinutes(5);
 
@@ -65,6 +64,8 @@ final class DiskCacheDirectory implements AutoCloseable {
   private final CacheDirectoryLimits limits;
   private final CacheFileWriter writer;
   private final TierWriteQueue queue;
+  private final WriterConcurrency concurrency;
+  private final LongSupplier nanoTime;
   private final PagePool.PageReclaimer reclaimer = this::dropQueued;
   private final CacheIndexRefresher monitor;
 
@@ -106,8 +107,12 @@ final class DiskCacheDirectory implements AutoCloseable {
         new TierWriteQueue(
             "cache directory " + directory.root(),
             "curvefs-cache-writer",
-            WRITERS,
+            WriterConcurrency.THREADS_MIN,
             options.queueBytesMaxEach());
+    this.nanoTime = nanoTime;
+    this.concurrency =
+        new WriterConcurrency(
+            (int) (options.queueBytesMaxEach() / SliceBlockId.BYTES_MAX), queue::setThreadsMax);
     this.monitor =
         new CacheIndexRefresher(
             directory,
@@ -303,7 +308,10 @@ final class DiskCacheDirectory implements AutoCloseable {
       return;
     }
     try {
-      if (!writer.write(id, content, generation)) {
+      long began = nanoTime.getAsLong();
+      if (writer.write(id, content, generation)) {
+        recordWriteTime(id, began);
+      } else {
         counters.drops.increment();
         requireWritable();
       }
@@ -314,6 +322,12 @@ final class DiskCacheDirectory implements AutoCloseable {
       writeFailed(e);
     }
     scanIfDue();
+  }
+
+  private void recordWriteTime(SliceBlockId id, long beganNanos) {
+    if (queue.hasBacklog()) {
+      concurrency.record(id.length(), nanoTime.getAsLong() - beganNanos);
+    }
   }
 
   private void writeFailed(IOException why) {
@@ -363,7 +377,11 @@ final class DiskCacheDirectory implements AutoCloseable {
       queue.call(
           content,
           STORE_TIMEOUT,
-          () -> writer.writeHeld(id, content, hold),
+          () -> {
+            long began = nanoTime.getAsLong();
+            writer.writeHeld(id, content, hold);
+            recordWriteTime(id, began);
+          },
           () -> index.releaseHold(unitOf(id), hold.job()));
       writeBreaker.succeeded();
     } catch (CacheFullException | InterruptedIOException e) {

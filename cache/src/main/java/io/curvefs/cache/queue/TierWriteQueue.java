@@ -265,6 +265,18 @@ public final class TierWriteQueue implements AutoCloseable {
     notifyAll();
   }
 
+  /** Returns whether a task is waiting for a thread. */
+  public synchronized boolean hasBacklog() {
+    return pending > threads.getMaximumPoolSize();
+  }
+
+  /** Changes the maximum number of threads. Surplus threads exit after their current task. */
+  public synchronized void setThreadsMax(int threadsMax) {
+    threads.setMaximumPoolSize(Math.max(threadsMax, threads.getCorePoolSize()));
+    threads.setCorePoolSize(threadsMax);
+    threads.setMaximumPoolSize(threadsMax);
+  }
+
   /** Returns whether no task is queued or running. */
   public synchronized boolean isIdle() {
     return pending == 0;
