@@ -7,6 +7,8 @@ import io.curvefs.cache.TierSpace;
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Computes this process's space and file limits for a cache directory, which other processes may
@@ -22,6 +24,12 @@ final class CacheDirectoryLimits {
   /** Maximum number of other processes for which such a part is set aside. */
   private static final int OTHERS_MAX = 16;
 
+  /** The most that {@code bin/mount.curvefs} adds to the heap limit for a block. */
+  private static final int HEAP_BYTES_PER_BLOCK = 220;
+
+  private static final Logger log = LoggerFactory.getLogger(CacheDirectoryLimits.class);
+
+  private final DiskTierOptions options;
   private final CacheDirectory directory;
   private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
@@ -32,6 +40,7 @@ final class CacheDirectoryLimits {
   private final AtomicLong bytesSinceScan = new AtomicLong();
   private final AtomicInteger filesSinceScan = new AtomicInteger();
   private volatile int otherProcesses;
+  private volatile boolean warnedOfFileLimit;
 
   /**
    * The largest size limit among current and recent processes, so that no process evicts data that
@@ -51,6 +60,7 @@ final class CacheDirectoryLimits {
       DiskCacheIndex index,
       DiskHangDetector hangDetector,
       DiskHeadroom freeSpace) {
+    this.options = options;
     this.directory = directory;
     this.index = index;
     this.hangDetector = hangDetector;
@@ -127,6 +137,33 @@ final class CacheDirectoryLimits {
   /** Returns the configured number of files minus the margin for other processes. */
   int filesMax() {
     return Math.max(1, ownFilesMax - (ownFilesMax / RESCAN_DIVISOR + 1) * otherProcesses);
+  }
+
+  /**
+   * Warns, once, if the file limit is all but reached while over a quarter of the size is unused.
+   */
+  void warnIfFileLimitWastesSpace() {
+    int files = index.files();
+    long bytes = index.bytes();
+    if (!warnedOfFileLimit
+        && files >= filesMax() - filesMax() / 100
+        && bytes < shareOf(ownBytesMax) / 4 * 3) {
+      warnedOfFileLimit = true;
+      log.warn("{} {}", directory.root(), fileLimitAdvice(options, bytes, files));
+    }
+  }
+
+  /** Explains how to fill the cache with blocks like those of one of its directories. */
+  static String fileLimitAdvice(DiskTierOptions options, long bytes, int files) {
+    long needed =
+        (int) Math.ceil((double) options.bytesMax() / (double) bytes * files); // saturates
+    return ("has reached cache_files=%s at %s%% of cache_size: to use the rest, mount with"
+            + " cache_files=%s, which takes up to %s MiB of memory")
+        .formatted(
+            options.filesMax(),
+            100 * bytes / options.bytesMaxEach(),
+            needed,
+            ((needed * HEAP_BYTES_PER_BLOCK) >> 20) + 1);
   }
 
   /** Returns whether the disk lacks space for the unit, which does not count as a disk fault. */

@@ -2,12 +2,15 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
-import io.curvefs.cache.disk.DiskCacheIndex.ScannedFile;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.nio.file.DirectoryIteratorException;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -20,14 +23,20 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Scans a cache directory for files that other processes added or removed. The first scan stats
- * every file and deletes partial files left by a crash. Later scans list only changed
- * subdirectories and stat only new files. No content is read. Thread-safe.
+ * Scans a cache directory for files that other processes added or removed. No content is read, and
+ * the index is locked for one file at a time. Thread-safe.
+ *
+ * <p>The first scan lists all names, which give the directory's size. It then stats every file for
+ * its pin and age, and deletes partial files left by a crash. Later scans list only changed
+ * subdirectories and stat only new files.
  */
 final class CacheDirectoryScanner {
   /** Younger temporary files may belong to another process that is writing them. */
@@ -38,9 +47,13 @@ final class CacheDirectoryScanner {
   /** A subdirectory modified this recently may change again without its mtime changing. */
   private static final long SETTLED_MILLIS = 1_000;
 
+  /** Names that are read as one disk operation. A whole listing may take longer than a hang. */
+  private static final int NAMES_PER_OPERATION = 256;
+
   private final CacheDirectory directory;
   private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
+  private final InitialListing listing;
   private final InstantSource clock;
 
   /** The last known mtime of each subdirectory. */
@@ -50,14 +63,26 @@ final class CacheDirectoryScanner {
   @GuardedBy("this")
   private boolean complete;
 
+  /** Where the next rescan continues. */
+  @GuardedBy("this")
+  private int nextShard;
+
+  /** Names that rescans have listed beyond their limit, because a subdirectory is listed whole. */
+  @GuardedBy("this")
+  private long excessNames;
+
+  private record ScannedFile(DiskCacheEntryId id, boolean pinned, long modifiedMillis) {}
+
   CacheDirectoryScanner(
       CacheDirectory directory,
       DiskCacheIndex index,
       DiskHangDetector hangDetector,
+      InitialListing listing,
       InstantSource clock) {
     this.directory = directory;
     this.index = index;
     this.hangDetector = hangDetector;
+    this.listing = listing;
     this.clock = clock;
   }
 
@@ -65,105 +90,227 @@ final class CacheDirectoryScanner {
    * Brings the index up to date.
    *
    * @param nowMillis current time according to the directory's file system
-   * @throws IOException if the directory cannot be listed; the next scan then starts over
+   * @param namesMax how many names a rescan lists on average; the next one continues from there
+   * @return whether the whole directory was covered
+   * @throws IOException if the directory cannot be listed
    */
-  synchronized void scan(long nowMillis) throws IOException {
-    List<ScannedFile> found = new ArrayList<>();
-    Set<Integer> scannedShards = new HashSet<>();
-    Map<Integer, FileTime> settled = new HashMap<>();
-    Instant abandonedBefore = clock.instant().minus(TEMPORARY_AGE_MAX);
+  @CanIgnoreReturnValue
+  synchronized boolean scan(long nowMillis, int namesMax) throws IOException {
     index.beginScan();
-    for (int shard = 0; shard < SHARDS; shard++) {
-      Path path = directory.pathOf(shard);
-      FileTime changedNow = hangDetector.call(() -> changedAt(path));
-      if (changedNow.equals(shardMtimes.get(shard))) {
-        continue;
-      }
-      if (Thread.currentThread().isInterrupted()) {
-        throw new InterruptedIOException("the scan was cancelled");
-      }
-      scannedShards.add(shard);
-      for (Path file : hangDetector.call(() -> CacheDirectory.filesOf(path))) {
-        visit(file, abandonedBefore, found);
-      }
-      if (changedNow.toMillis() < nowMillis - SETTLED_MILLIS) {
-        settled.put(shard, changedNow);
-      }
+    if (!complete) {
+      scanFirst(nowMillis);
+      complete = true;
+      return true;
     }
-    scanCopies(abandonedBefore, found);
-    scannedShards.add(CacheDirectory.COPIES_SHARD);
-    if (complete) {
-      scannedShards.forEach(index::removeUnseen);
-      index.addWrittenByOthers(found);
-    } else {
-      found.sort(Comparator.comparingLong(ScannedFile::modifiedMillis).reversed());
-      index.addPreexisting(found);
+    long budget = namesMax - excessNames;
+    int shardsLeft = SHARDS + 1;
+    for (; shardsLeft > 0 && budget > 0; shardsLeft--) {
+      int shard = nextShard;
+      nextShard = (shard + 1) % (SHARDS + 1);
+      budget -= rescan(shard, nowMillis);
     }
-    shardMtimes.putAll(settled);
-    complete = true;
+    excessNames = Math.max(0, -budget);
+    return shardsLeft == 0;
   }
 
-  private void scanCopies(Instant abandonedBefore, List<ScannedFile> found) throws IOException {
+  @GuardedBy("this")
+  private void scanFirst(long nowMillis) throws IOException {
+    List<DiskCacheEntryId> ids = new ArrayList<>();
+    List<Path> temporaries = new ArrayList<>();
+    Consumer<DiskCacheEntryId> add =
+        id -> {
+          index.addPreexisting(id, ids.size());
+          ids.add(id);
+          listing.recordProgress(ids.size());
+        };
+    try {
+      // Copies come first, because readers cannot find the blocks of an unlisted copy.
+      listCopies(add, temporaries);
+      for (int shard = 0; shard < SHARDS; shard++) {
+        FileTime changed = changedAt(directory.pathOf(shard));
+        listBlocks(shard, add, temporaries);
+        recordListed(shard, changed, nowMillis);
+      }
+      index.assumeReuseOf(ids.size());
+    } finally {
+      listing.end();
+    }
+    deleteAbandoned(temporaries);
+    readPinsAndAges(ids);
+  }
+
+  /** Orders the files by mtime, which approximates the unknown access time. */
+  private void readPinsAndAges(List<DiskCacheEntryId> ids) throws IOException {
+    List<ScannedFile> evictable = new ArrayList<>(ids.size());
+    for (DiskCacheEntryId id : ids) {
+      ScannedFile file = inspect(id);
+      if (file == null) {
+        index.remove(id);
+      } else if (file.pinned()) {
+        index.markPinned(id);
+      } else {
+        evictable.add(file);
+      }
+    }
+    evictable.sort(Comparator.comparingLong(ScannedFile::modifiedMillis).reversed());
+    for (int age = 0; age < evictable.size(); age++) {
+      index.reorderPreexisting(evictable.get(age).id(), age);
+    }
+  }
+
+  /** Returns the number of files listed. */
+  @GuardedBy("this")
+  private int rescan(int shard, long nowMillis) throws IOException {
+    List<DiskCacheEntryId> ids = new ArrayList<>();
+    List<Path> temporaries = new ArrayList<>();
+    if (shard == CacheDirectory.COPIES_SHARD) {
+      listCopies(ids::add, temporaries);
+      updateIndex(shard, ids);
+    } else {
+      FileTime changed = changedAt(directory.pathOf(shard));
+      if (changed.equals(shardMtimes.get(shard))) {
+        return 0;
+      }
+      listBlocks(shard, ids::add, temporaries);
+      updateIndex(shard, ids);
+      recordListed(shard, changed, nowMillis);
+    }
+    deleteAbandoned(temporaries);
+    return ids.size();
+  }
+
+  private void updateIndex(int shard, List<DiskCacheEntryId> listed) throws IOException {
+    for (DiskCacheEntryId id : listed) {
+      ScannedFile file = index.markSeen(id) ? null : inspect(id);
+      if (file != null) {
+        index.addWrittenByOthers(id);
+        if (file.pinned()) {
+          index.markPinned(id);
+        }
+      }
+    }
+    index.removeUnseen(shard);
+  }
+
+  @GuardedBy("this")
+  private void recordListed(int shard, FileTime changed, long nowMillis) {
+    if (changed.toMillis() < nowMillis - SETTLED_MILLIS) {
+      shardMtimes.put(shard, changed);
+    }
+  }
+
+  private void listBlocks(int shard, Consumer<DiskCacheEntryId> found, List<Path> temporaries)
+      throws IOException {
+    for (String name : namesIn(directory.pathOf(shard), hangDetector)) {
+      SliceBlockId id = CacheDirectory.parseBlockName(name);
+      if (id != null) {
+        found.accept(id);
+      } else if (isTemporary(name)) {
+        temporaries.add(directory.pathOf(shard).resolve(name));
+      }
+    }
+  }
+
+  private void listCopies(Consumer<DiskCacheEntryId> found, List<Path> temporaries)
+      throws IOException {
     WholeFileCopyRegistry copies = directory.copies();
     // copies created after this point may be missing from the listing
     List<WholeFileCopy> known = copies.all();
     Set<FileContentVersionId> there = new HashSet<>();
-    for (Path path : hangDetector.call(() -> CacheDirectory.filesOf(copies.root()))) {
-      String name = path.getFileName().toString();
+    for (String name : namesIn(copies.root(), hangDetector)) {
+      requireNotCancelled();
       FileContentVersionId file = WholeFileCopyRegistry.parseName(name);
-      if (file == null) {
-        if (name.endsWith(CacheDirectory.TEMPORARY_SUFFIX)
-            && changedAt(path).toInstant().isBefore(abandonedBefore)) {
-          hangDetector.call(() -> WholeFileCopyRegistry.clear(path));
-        }
-        continue;
-      }
-      there.add(file);
-      WholeFileCopy before = copies.find(file);
-      boolean mayHaveGrown = before == null || before.plainFile() == null;
-      if (mayHaveGrown && !hangDetector.call(() -> copies.open(file) != null)) {
-        continue; // being deleted
-      }
-      WholeFileCopy copy = copies.find(file);
-      if (!index.markSeen(file) && copy != null) {
-        found.add(new ScannedFile(file, copy.isPinned(), changedAt(path).toMillis()));
+      if (file != null) {
+        there.add(file);
+        WholeFileCopy before = copies.find(file);
+        boolean mayHaveGrown = before == null || before.plainFile() == null;
+        if (!mayHaveGrown || hangDetector.call(() -> copies.open(file) != null)) {
+          found.accept(file);
+        } // otherwise it is being deleted
+      } else if (isTemporary(name)) {
+        temporaries.add(copies.root().resolve(name));
       }
     }
     known.stream().filter(copy -> !there.contains(copy.file())).forEach(copies::unregister);
   }
 
-  private static FileTime changedAt(Path directory) throws IOException {
+  /** Our names are ASCII. Others may not convert back to a path. */
+  private static boolean isTemporary(String name) {
+    return name.endsWith(CacheDirectory.TEMPORARY_SUFFIX) && name.chars().allMatch(c -> c < 0x80);
+  }
+
+  /** Lists a directory of any size; returns an empty list if it does not exist. */
+  @SuppressWarnings("StreamResourceLeak") // the lambda returns the stream to the try statement
+  static List<String> namesIn(Path path, DiskHangDetector hangDetector) throws IOException {
+    List<String> names = new ArrayList<>();
+    try (DirectoryStream<Path> stream = hangDetector.call(() -> Files.newDirectoryStream(path))) {
+      Iterator<Path> files = stream.iterator();
+      do {
+        requireNotCancelled();
+      } while (hangDetector.call(() -> readNames(files, names)));
+      return names;
+    } catch (DirectoryIteratorException e) {
+      throw e.getCause();
+    } catch (NoSuchFileException e) {
+      return names;
+    }
+  }
+
+  /** Returns whether more names follow. */
+  private static boolean readNames(Iterator<Path> files, List<String> names) {
+    for (int i = 0; i < NAMES_PER_OPERATION && files.hasNext(); i++) {
+      names.add(files.next().getFileName().toString());
+    }
+    return files.hasNext();
+  }
+
+  /** Returns null if the file is gone, or was partial and has been deleted. */
+  private @Nullable ScannedFile inspect(DiskCacheEntryId unit) throws IOException {
+    requireNotCancelled();
+    if (!(unit instanceof SliceBlockId id)) {
+      WholeFileCopy copy = directory.copies().find((FileContentVersionId) unit);
+      return copy == null
+          ? null
+          : new ScannedFile(
+              unit, hangDetector.call(copy::isPinned), changedAt(copy.directory()).toMillis());
+    }
+    Path file = directory.pathOf(id);
     try {
-      return Files.getLastModifiedTime(directory, NOFOLLOW_LINKS);
+      PosixFileAttributes is =
+          hangDetector.call(
+              () -> Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
+      if (CachedBlockFileFormat.isValidFileLength(id, is.size())) {
+        return new ScannedFile(id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis());
+      }
+      hangDetector.call(() -> Files.deleteIfExists(file));
+    } catch (NoSuchFileException e) {
+      // It was evicted meanwhile.
+    }
+    return null;
+  }
+
+  private void deleteAbandoned(List<Path> temporaries) throws IOException {
+    Instant abandonedBefore = clock.instant().minus(TEMPORARY_AGE_MAX);
+    for (Path path : temporaries) {
+      if (changedAt(path).toInstant().isBefore(abandonedBefore)) {
+        boolean isCopy = path.startsWith(directory.copies().root());
+        hangDetector.call(
+            () -> isCopy ? WholeFileCopyRegistry.clear(path) : Files.deleteIfExists(path));
+      }
+    }
+  }
+
+  private FileTime changedAt(Path path) throws IOException {
+    try {
+      return hangDetector.call(() -> Files.getLastModifiedTime(path, NOFOLLOW_LINKS));
     } catch (NoSuchFileException e) {
       return FileTime.fromMillis(Long.MIN_VALUE);
     }
   }
 
-  private void visit(Path file, Instant abandonedBefore, List<ScannedFile> found)
-      throws IOException {
-    String name = file.getFileName().toString();
-    SliceBlockId id = CacheDirectory.parseBlockName(name);
-    boolean isOurs = id != null || name.endsWith(CacheDirectory.TEMPORARY_SUFFIX);
-    if (!isOurs || (id != null && index.markSeen(id))) {
-      return;
-    }
-    try {
-      PosixFileAttributes is =
-          hangDetector.call(
-              () -> Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
-      if (id == null) {
-        if (is.lastModifiedTime().toInstant().isBefore(abandonedBefore)) {
-          hangDetector.call(() -> Files.deleteIfExists(file));
-        }
-      } else if (CachedBlockFileFormat.isValidFileLength(id, is.size())) {
-        found.add(
-            new ScannedFile(id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis()));
-      } else {
-        hangDetector.call(() -> Files.deleteIfExists(file));
-      }
-    } catch (NoSuchFileException e) {
-      // Another process evicted it meanwhile.
+  private static void requireNotCancelled() throws InterruptedIOException {
+    if (Thread.currentThread().isInterrupted()) {
+      throw new InterruptedIOException("the scan was cancelled");
     }
   }
 }

@@ -36,6 +36,7 @@ final class CacheFileWriter {
   private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
   private final CacheDirectoryLimits limits;
+  private final InitialListing listing;
   private final UUID namespace;
   private final CacheTierCounters counters;
 
@@ -53,12 +54,14 @@ final class CacheFileWriter {
       DiskCacheIndex index,
       DiskHangDetector hangDetector,
       CacheDirectoryLimits limits,
+      InitialListing listing,
       CacheTierCounters counters) {
     this.counters = counters;
     this.directory = directory;
     this.index = index;
     this.hangDetector = hangDetector;
     this.limits = limits;
+    this.listing = listing;
     this.namespace = options.namespace();
   }
 
@@ -314,6 +317,11 @@ final class CacheFileWriter {
    * space lazily does not cause the whole cache to be evicted.
    */
   private SpaceClaimResult reserveSpace(DiskCacheEntryId id, boolean force) throws IOException {
+    if (!listing.await(force)) {
+      throw new CacheFullException(
+          directory.root()
+              + " is still being listed, so its free space is unknown: try again later");
+    }
     long limit = limits.limit();
     int fileLimit = limits.fileLimit();
     boolean evicted = false;
@@ -495,8 +503,8 @@ final class CacheFileWriter {
    * the files.
    */
   private <U> List<U> listIds(Path in, Function<String, @Nullable U> parse) throws IOException {
-    return hangDetector.call(() -> CacheDirectory.filesOf(in)).stream()
-        .map(path -> parse.apply(path.getFileName().toString()))
+    return CacheDirectoryScanner.namesIn(in, hangDetector).stream()
+        .map(name -> parse.apply(name))
         .filter(Objects::nonNull)
         .toList();
   }

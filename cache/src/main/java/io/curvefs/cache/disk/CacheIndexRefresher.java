@@ -9,6 +9,7 @@ import java.io.InterruptedIOException;
 import java.nio.channels.ClosedByInterruptException;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
@@ -32,6 +33,12 @@ final class CacheIndexRefresher implements AutoCloseable {
    * of files.
    */
   private static final int SCAN_PAUSE_FACTOR = 10;
+
+  /**
+   * Names that a periodic rescan lists. The limits do not depend on it, because a process that
+   * writes also rescans the whole directory; see {@link CacheDirectoryLimits#isScanDue}.
+   */
+  private static final int NAMES_PER_PERIOD = 32_768;
 
   /**
    * Interval at which a thread waiting for another thread's scan checks whether that scan is hung.
@@ -59,6 +66,8 @@ final class CacheIndexRefresher implements AutoCloseable {
   private final Thread heartbeatThread;
 
   private final CountDownLatch complete = new CountDownLatch(1);
+
+  private final Semaphore refreshRequests = new Semaphore(0);
 
   /** Whether other processes may have made changes since the last scan. */
   private final AtomicBoolean rescanNeeded = new AtomicBoolean(true);
@@ -104,13 +113,17 @@ final class CacheIndexRefresher implements AutoCloseable {
       while (true) {
         long begun = System.nanoTime();
         if (begun - next >= 0) {
-          refresh();
+          refresh(NAMES_PER_PERIOD);
           next = System.nanoTime() + SCAN_PAUSE_FACTOR * (System.nanoTime() - begun);
         } else {
           trim();
         }
         completeCopies();
-        TimeUnit.NANOSECONDS.sleep(PERIOD.toNanos());
+        limits.warnIfFileLimitWastesSpace();
+        if (refreshRequests.tryAcquire(PERIOD.toNanos(), TimeUnit.NANOSECONDS)) {
+          refreshRequests.drainPermits();
+          refresh();
+        }
       }
     } catch (InterruptedException e) {
       // closed
@@ -178,15 +191,24 @@ final class CacheIndexRefresher implements AutoCloseable {
     }
   }
 
-  /** Scans now. */
+  /** Makes the scan thread call {@link #refresh()}. */
+  void refreshInBackground() {
+    refreshRequests.release();
+  }
+
+  /** Scans the whole directory now. */
   void refresh() {
+    refresh(Integer.MAX_VALUE);
+  }
+
+  private void refresh(int namesMax) {
     scanLock.lock();
     try {
       scanLockHolder = Thread.currentThread();
       PeerMounts others = heartbeat();
       // keep scanning until the other processes have left
       if (rescanNeeded.getAndSet(others.count() > 0)) {
-        scanNow(others.nowMillis());
+        scanNow(others.nowMillis(), namesMax);
       }
       writer.trim();
       complete.countDown();
@@ -207,9 +229,11 @@ final class CacheIndexRefresher implements AutoCloseable {
     }
   }
 
-  private void scanNow(long nowMillis) throws IOException {
+  private void scanNow(long nowMillis, int namesMax) throws IOException {
     try {
-      scanner.scan(nowMillis);
+      if (!scanner.scan(nowMillis, namesMax)) {
+        rescanNeeded.set(true);
+      }
     } catch (Throwable e) {
       rescanNeeded.set(true);
       throw e;

@@ -1,8 +1,5 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.queue.AbandonableCallRunner;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.LinkedTransferQueue;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.DiskCacheEntryId;
@@ -13,11 +10,11 @@ import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.cache.queue.TierWriteQueue;
 import io.curvefs.runtime.flow.CircuitBreaker;
 import java.io.IOException;
 import java.io.InterruptedIOException;
-import java.nio.channels.ClosedByInterruptException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -26,6 +23,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedTransferQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.LongSupplier;
@@ -54,7 +53,9 @@ final class DiskCacheDirectory implements AutoCloseable {
   private final Duration pageWaitMax;
   private final DiskCacheIndex index;
 
-  /** Its queue is lock-free, and gets one task for each batch of the bounded {@link AccessBuffer}. */
+  /**
+   * Its queue is lock-free, and gets one task for each batch of the bounded {@link AccessBuffer}.
+   */
   private final ThreadPoolExecutor indexThread =
       AbandonableCallRunner.pool("curvefs-cache-index", 1, new LinkedTransferQueue<>());
 
@@ -102,7 +103,9 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.writeBreaker =
         new CircuitBreaker("writing " + directory.root(), options.retryAfter(), clock);
     this.limits = new CacheDirectoryLimits(options, directory, index, hangDetector, freeSpace);
-    this.writer = new CacheFileWriter(options, directory, index, hangDetector, limits, counters);
+    InitialListing listing = new InitialListing();
+    this.writer =
+        new CacheFileWriter(options, directory, index, hangDetector, limits, listing, counters);
     this.queue =
         new TierWriteQueue(
             "cache directory " + directory.root(),
@@ -116,7 +119,7 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.monitor =
         new CacheIndexRefresher(
             directory,
-            new CacheDirectoryScanner(directory, index, hangDetector, clock),
+            new CacheDirectoryScanner(directory, index, hangDetector, listing, clock),
             writer,
             limits,
             hangDetector,
@@ -294,9 +297,14 @@ final class DiskCacheDirectory implements AutoCloseable {
     long generation = writer.generation();
     if (isHanging()
         || hangDetector.isHanging(id)
-        || !queue.offer(content, () -> writeOffered(id, content, generation))) {
+        || !queue.offer(content, () -> writeAndScan(id, content, generation))) {
       counters.drops.increment();
     }
+  }
+
+  private void writeAndScan(SliceBlockId id, PagedBytes content, long generation) {
+    writeOffered(id, content, generation);
+    scanIfDue();
   }
 
   private void writeOffered(SliceBlockId id, PagedBytes content, long generation) {
@@ -321,7 +329,6 @@ final class DiskCacheDirectory implements AutoCloseable {
     } catch (IOException e) {
       writeFailed(e);
     }
-    scanIfDue();
   }
 
   private void recordWriteTime(SliceBlockId id, long beganNanos) {
@@ -350,9 +357,13 @@ final class DiskCacheDirectory implements AutoCloseable {
    * initial scan has finished, which may take minutes and would block the writers.
    */
   private void scanIfDue() {
-    if (!hangDetector.isHanging() && monitor.isComplete() && limits.isScanDue()) {
+    if (isScanDue()) {
       monitor.refreshUnlessHung();
     }
+  }
+
+  private boolean isScanDue() {
+    return !hangDetector.isHanging() && monitor.isComplete() && limits.isScanDue();
   }
 
   /** Fails early if {@link #store} is certain to reject the block. */
@@ -430,7 +441,7 @@ final class DiskCacheDirectory implements AutoCloseable {
       requireWritable();
       writeBreaker.succeeded();
       return kept;
-    } catch (InterruptedIOException e) {
+    } catch (CacheFullException | InterruptedIOException e) {
       return false;
     } catch (IOException e) {
       writeFailed(e);
@@ -447,6 +458,9 @@ final class DiskCacheDirectory implements AutoCloseable {
   /** Synchronously writes the block if there is space and the admission policy accepts it. */
   void write(SliceBlockId id, PagedBytes content) {
     writeOffered(id, content, writer.generation());
+    if (isScanDue()) {
+      monitor.refreshInBackground(); // the caller may be a reader
+    }
   }
 
   /** Returns whether this directory has a whole-file copy of the file. */

@@ -1,14 +1,12 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.cache.disk.AccessBuffer.Access;
-import io.curvefs.cache.disk.AccessBuffer.Outcome;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.disk.AccessBuffer.Access;
+import io.curvefs.cache.disk.AccessBuffer.Outcome;
 import java.io.InterruptedIOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -16,6 +14,9 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * copies ({@link WholeFileCopy}) count as blocks here. The index may be stale, because other
  * processes add and remove files, so only eviction and accounting rely on it. Thread-safe.
  * Operations take constant time (amortized for holds), except for {@link #release}, {@link
- * #releaseHold} and the methods that {@link CacheDirectoryScanner} calls.
+ * #releaseHold} and {@link #removeUnseen}.
  *
  * <p>Evictable blocks are in an LRU queue; held and pinned blocks are not. The least recently used
  * block is evicted for a new one only if it is overdue or accessed less often ({@link
@@ -60,7 +61,8 @@ final class DiskCacheIndex {
   private final AccessBuffer accesses;
 
   /** Blocks with a buffered {@link Outcome#PLAIN_HIT}, which may have no entry yet. */
-  private final Set<DiskCacheEntryId> bufferedPlain = ConcurrentHashMap.newKeySet(AccessBuffer.BATCH);
+  private final Set<DiskCacheEntryId> bufferedPlain =
+      ConcurrentHashMap.newKeySet(AccessBuffer.BATCH);
 
   /** Number of entries in all subdirectories. */
   @GuardedBy("this")
@@ -91,8 +93,7 @@ final class DiskCacheIndex {
   @GuardedBy("this")
   private @Nullable DiskCacheEntryId latest;
 
-  @GuardedBy("this")
-  private int scanNumber;
+  private final AtomicInteger scanNumber = new AtomicInteger();
 
   @GuardedBy("this")
   private long bytes;
@@ -255,7 +256,7 @@ final class DiskCacheIndex {
   private DiskIndexEntry add(DiskCacheEntryId id) {
     DiskIndexEntry entry = new DiskIndexEntry(id.asKey());
     entry.lastUse = sketch.now();
-    entry.lastSeenScan = scanNumber;
+    entry.lastSeenScan = scanNumber.get();
     entry.linkOlderThan(sentinel);
     shardOf(id).put(entry.id(), entry);
     blocks++;
@@ -575,67 +576,73 @@ final class DiskCacheIndex {
 
   // ---- directory scans ----
 
-  /** A file that a scan found. */
-  record ScannedFile(DiskCacheEntryId id, boolean markPinned, long modifiedMillis) {}
-
   /**
    * Starts a scan. Entries that are neither added nor passed to {@link #markSeen} from now on count
    * as unseen.
    */
-  synchronized void beginScan() {
+  void beginScan() {
     applyAccesses();
-    scanNumber++;
+    scanNumber.incrementAndGet();
   }
 
   /** Marks a block whose file exists as seen by the current scan; returns whether it is indexed. */
-  synchronized boolean markSeen(DiskCacheEntryId id) {
+  boolean markSeen(DiskCacheEntryId id) {
     DiskIndexEntry known = find(id);
     if (known != null) {
-      known.lastSeenScan = scanNumber;
+      known.lastSeenScan = scanNumber.get();
     }
     return known != null;
   }
 
   /**
-   * Adds files left by earlier processes as less recently used than all existing entries.
+   * Adds a file left by an earlier process as the least recently used.
    *
-   * @param newestFirst the files sorted by mtime, which approximates the unknown access time
+   * @param age how many such files count as more recent
    */
-  synchronized void addPreexisting(List<ScannedFile> newestFirst) {
-    applyAccesses();
-    long age = 0;
-    for (ScannedFile found : newestFirst) {
-      if (find(found.id()) == null) {
-        DiskIndexEntry entry = add(found.id());
-        entry.lastUse = -age++;
-        entry.unlink();
-        entry.linkOlderThan(sentinel.newer);
-        if (found.markPinned()) {
-          markPinned(found.id());
-        }
-      }
+  synchronized void addPreexisting(DiskCacheEntryId id, int age) {
+    if (find(id) == null) {
+      makeOldest(add(id), age);
     }
-    sketch.recordReuse(age, blocks); // assume that the dataset is read repeatedly
   }
 
-  /** Adds files that other processes have written since the last scan. */
-  synchronized void addWrittenByOthers(List<ScannedFile> found) {
+  /** Moves such a file to the end of the queue, unless it has been used or removed since. */
+  synchronized void reorderPreexisting(DiskCacheEntryId id, int age) {
+    DiskIndexEntry known = find(id);
+    if (known != null && known.lastUse <= 0 && known.isInQueue()) {
+      makeOldest(known, age);
+    }
+  }
+
+  @GuardedBy("this")
+  private void makeOldest(DiskIndexEntry entry, int age) {
+    entry.lastUse = -age;
+    entry.unlink();
+    entry.linkOlderThan(sentinel.newer);
+  }
+
+  /** Assumes that the files found at startup are a dataset that is read repeatedly. */
+  synchronized void assumeReuseOf(int found) {
     applyAccesses();
-    for (ScannedFile file : found) {
-      if (find(file.id()) == null) {
-        add(file.id());
-      }
-      if (file.markPinned()) {
-        markPinned(file.id());
-      }
+    sketch.recordReuse(found, blocks);
+  }
+
+  /** Adds a file that another process has written since the last scan. */
+  synchronized void addWrittenByOthers(DiskCacheEntryId id) {
+    applyAccesses();
+    if (find(id) == null) {
+      add(id);
     }
   }
 
   /** Removes the entries of a scanned subdirectory that the latest scan did not see. */
-  synchronized void removeUnseen(int shard) {
-    for (DiskIndexEntry entry : List.copyOf(shards.get(shard).values())) {
-      if (entry.lastSeenScan != scanNumber) {
-        remove(entry.id());
+  void removeUnseen(int shard) {
+    for (DiskIndexEntry entry : shards.get(shard).values()) {
+      if (entry.lastSeenScan != scanNumber.get()) {
+        synchronized (this) {
+          if (!entry.removed) { // otherwise the block may have a new entry
+            removeEntry(entry.id());
+          }
+        }
       }
     }
   }

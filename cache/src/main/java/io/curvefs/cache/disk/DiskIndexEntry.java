@@ -19,7 +19,7 @@ final class DiskIndexEntry {
   boolean deleting;
 
   /** Number of the last scan that saw this block, or that was current when it was added. */
-  int lastSeenScan;
+  volatile int lastSeenScan;
 
   /** Neighbours in the queue; the entry itself when it is not queued. */
   DiskIndexEntry newer = this;

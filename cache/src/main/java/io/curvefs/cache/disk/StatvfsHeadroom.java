@@ -1,11 +1,8 @@
 package io.curvefs.cache.disk;
 
-import static java.nio.charset.StandardCharsets.ISO_8859_1;
-
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
-import java.net.URLDecoder;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;

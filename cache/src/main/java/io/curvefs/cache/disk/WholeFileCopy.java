@@ -2,16 +2,15 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
-import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
-import java.io.InterruptedIOException;
-import io.curvefs.runtime.libc.NativeMemory;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
@@ -313,7 +312,8 @@ final class WholeFileCopy {
     long offset = offsetOf(id);
     ByteBuffer tail;
     try (ReadOnlyFile marker = ReadOnlyFile.open(tailOf(id, offset))) {
-      tail = marker.head(CachedBlockFileFormat.tailBytes(id) + 1); // detects a file that is too long
+      tail =
+          marker.head(CachedBlockFileFormat.tailBytes(id) + 1); // detects a file that is too long
     }
     return new OpenCacheFile(openContent(), offset, tail, false, false);
   }

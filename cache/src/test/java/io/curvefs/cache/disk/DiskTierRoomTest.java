@@ -3,9 +3,9 @@ package io.curvefs.cache.disk;
 import static io.curvefs.cache.TestBlocks.assertAndRelease;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cache.Threads;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.nio.ByteBuffer;

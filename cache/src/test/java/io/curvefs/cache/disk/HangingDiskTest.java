@@ -7,7 +7,6 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.runtime.libc.LibC;
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
@@ -20,6 +19,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
+import io.curvefs.runtime.libc.LibC;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -174,7 +174,10 @@ class HangingDiskTest {
       Thread reader = thread.get();
       return reader != null
           && Arrays.stream(reader.getStackTrace())
-              .anyMatch(frame -> frame.getClassName().startsWith(LibC.class.getName()) && frame.getMethodName().equals("open"));
+              .anyMatch(
+                  frame ->
+                      frame.getClassName().startsWith(LibC.class.getName())
+                          && frame.getMethodName().equals("open"));
     }
   }
 

@@ -268,7 +268,13 @@ class WholeFileCopyTest {
         };
     DiskHangDetector hangs =
         new DiskHangDetector("the disk", TierFixture.RETRY, makingOne, () -> {});
-    new CacheDirectoryScanner(directory, new DiskCacheIndex(1000, Runnable::run), hangs, fixture.clock).scan(0);
+    new CacheDirectoryScanner(
+            directory,
+            new DiskCacheIndex(1000, Runnable::run),
+            hangs,
+            new InitialListing(),
+            fixture.clock)
+        .scan(0, Integer.MAX_VALUE);
     assertThat(copies.all()).extracting(WholeFileCopy::file).contains(file(1), file(2), file(3));
   }
 

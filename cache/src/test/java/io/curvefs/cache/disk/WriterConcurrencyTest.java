@@ -72,11 +72,19 @@ class WriterConcurrencyTest {
         };
     DiskTierOptions options =
         new DiskTierOptions(
-            List.of(directory), TierFixture.NAMESPACE, 1L << 30, 100_000, 0, 0, 1L << 30,
-            TierFixture.LONG, TierFixture.RETRY);
+            List.of(directory),
+            TierFixture.NAMESPACE,
+            1L << 30,
+            100_000,
+            0,
+            0,
+            1L << 30,
+            TierFixture.LONG,
+            TierFixture.RETRY);
     try (TierFixture fixture = new TierFixture()) {
       DiskTier tier =
-          DiskTier.open(options, fixture.pool, fixture.clock, () -> nanos.get().get(), root -> device);
+          DiskTier.open(
+              options, fixture.pool, fixture.clock, () -> nanos.get().get(), root -> device);
       fixture.closeLater(tier);
       TierFixture.awaitScan(tier);
       try {

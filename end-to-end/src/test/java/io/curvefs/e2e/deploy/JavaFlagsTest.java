@@ -48,6 +48,7 @@ class JavaFlagsTest {
     assertThat(mount("", "known_files=6500000")).contains("-Xmx1721m");
     assertThat(mount("", "known_files=1500000,entry_timeout=60")).contains("-Xmx768m");
     assertThat(mount("", "known_files=1,cache_size=1T,cache_files=2000000")).contains("-Xmx911m");
+    assertThat(mount("", "known_files=1,cache_files=273000000")).contains("-Xmx57835m");
 
     List<String> defaults = mount("", "cache_size=200GiB");
     long files = number(defaults, "-Dcurvefs.known_files=");
