@@ -84,10 +84,10 @@ final class ReadOnlyFile implements Closeable {
     return count;
   }
 
-  /** Returns the start of the file. */
+  /** Returns the start of a file that was just opened. */
   ByteBuffer head(int bytesMax) throws IOException {
     byte[] head = new byte[bytesMax];
-    return ByteBuffer.wrap(head, 0, (int) call(() -> LIBC.pread(descriptor, head, bytesMax, 0)));
+    return ByteBuffer.wrap(head, 0, (int) call(() -> LIBC.read(descriptor, head, bytesMax)));
   }
 
   /**
@@ -111,7 +111,7 @@ final class ReadOnlyFile implements Closeable {
       int errno = Errno.last();
       switch (errno) {
         case Errno.EINTR -> {}
-        case Errno.ENOENT -> throw new NoSuchFileException(path.toString());
+        case Errno.ENOENT -> throw new MissingFileException(path);
         case Errno.ESPIPE, Errno.ENODATA, Errno.ERANGE, Errno.EOPNOTSUPP ->
             throw new CorruptBlockException(path + " is not a cache file: " + Errno.text(errno));
         default -> throw new FileSystemException(path.toString(), null, Errno.text(errno));
@@ -124,6 +124,20 @@ final class ReadOnlyFile implements Closeable {
     if (descriptor >= 0) {
       LIBC.close(descriptor);
       descriptor = -1;
+    }
+  }
+
+  /** Has no stack trace, because every cache miss throws one. */
+  private static final class MissingFileException extends NoSuchFileException {
+    private static final long serialVersionUID = 1;
+
+    MissingFileException(Path path) {
+      super(path.toString());
+    }
+
+    @Override
+    public synchronized Throwable fillInStackTrace() {
+      return this;
     }
   }
 }

@@ -71,6 +71,8 @@ public interface LibC {
 
   long read(int descriptor, long buffer, long count);
 
+  long read(int descriptor, @Out byte[] buffer, long count);
+
   long readv(int descriptor, long vector, int count);
 
   long writev(int descriptor, long vector, int count);
