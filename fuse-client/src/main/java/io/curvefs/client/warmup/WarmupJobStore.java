@@ -144,7 +144,11 @@ final class WarmupJobStore implements AutoCloseable {
     return directory.resolve(id + ".job");
   }
 
-  /** Saves a job's state atomically and durably. */
+  /**
+   * Saves a job's state atomically, and durably unless the job is done: that fsync would wait for
+   * the device to flush all warmed blocks. After a power failure, such a job may run again or be
+   * missing from the list.
+   */
   void save(SavedWarmupJob job) throws IOException {
     byte[] json = JSON.writeValueAsBytes(job);
     String header = HEADER + checksum(json) + "\n";
@@ -153,9 +157,10 @@ final class WarmupJobStore implements AutoCloseable {
       out.write(header.getBytes(StandardCharsets.US_ASCII));
       out.write(json);
     }
-    forcer.force(temporary);
+    FileSyncer syncer = job.status().state() == WarmupJobState.DONE ? path -> {} : forcer;
+    syncer.force(temporary);
     Files.move(temporary, job(job.status().id()), StandardCopyOption.ATOMIC_MOVE);
-    forcer.force(directory);
+    syncer.force(directory);
   }
 
   private static String checksum(byte[] json) {

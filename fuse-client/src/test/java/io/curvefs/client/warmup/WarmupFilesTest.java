@@ -208,4 +208,23 @@ class WarmupFilesTest {
     new ByteRateLimiter(0, () -> now[0], nanos -> now[0] += nanos).throttle(Long.MAX_VALUE);
     assertThat(now[0] - before).isLessThan(5_000_000_001L);
   }
+
+  @Test
+  void every_state_but_done_is_fsynced() throws IOException {
+    WarmupJobRequest request =
+        WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTierSelection.DISK);
+    for (WarmupJobState state : WarmupJobState.values()) {
+      List<Path> forced = new ArrayList<>();
+      SavedWarmupJob job =
+          new SavedWarmupJob(
+              new WarmupJobStatus(1, request, state, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of()),
+              0);
+      try (WarmupJobStore store = WarmupJobStore.open(directory, forced::add)) {
+        store.save(job);
+
+        assertThat(forced).as("%s", state).hasSize(state == WarmupJobState.DONE ? 0 : 2);
+        assertThat(store.load()).containsExactly(job);
+      }
+    }
+  }
 }
