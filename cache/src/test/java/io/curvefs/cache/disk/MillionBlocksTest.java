@@ -4,6 +4,8 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.RandomAccessFile;
+import java.lang.management.GarbageCollectorMXBean;
+import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
@@ -56,11 +58,17 @@ class MillionBlocksTest {
       assertThat(fixture.reads(tier, small(READABLE - 1))).isTrue();
       double firstHit = (double) (System.nanoTime() - start);
       double listed = 0;
+      long longestWithoutGc = 0;
       LongStream.Builder reads = LongStream.builder();
       for (int i = 0; !tier.isIndexed(); i++) {
+        long collections = collections();
         long began = System.nanoTime();
         assertThat(fixture.reads(tier, small(i % READABLE))).isTrue();
-        reads.add(System.nanoTime() - began);
+        long took = System.nanoTime() - began;
+        reads.add(took);
+        if (collections() == collections) {
+          longestWithoutGc = Math.max(longestWithoutGc, took);
+        }
         if (i % 64 == 0 && tier.statistics().entries() < BLOCKS) {
           listed = (double) (System.nanoTime() - start);
         }
@@ -70,15 +78,23 @@ class MillionBlocksTest {
       double[] millis = reads.build().mapToDouble(nanos -> (double) nanos / 1e6).toArray();
       Arrays.sort(millis);
       System.out.printf(
-          "first hit %.0f ms, size known %.1f s, scan %.1f s; %d reads: 99%% %.2f ms, longest %.0f ms%n",
+          "first hit %.0f ms, size known %.1f s, scan %.1f s; %d reads: 99%% %.2f ms, longest %.0f ms,"
+              + " or %d ms without a GC pause%n",
           firstHit / 1e6,
           listed / 1e9,
           scan / 1e9,
           millis.length,
           millis[millis.length * 99 / 100],
-          millis[millis.length - 1]);
+          millis[millis.length - 1],
+          longestWithoutGc / 1_000_000);
       assertThat(tier.statistics().entries()).isEqualTo(BLOCKS);
       assertThat(tier.statistics().misses()).isZero();
     }
+  }
+
+  private static long collections() {
+    return ManagementFactory.getGarbageCollectorMXBeans().stream()
+        .mapToLong(GarbageCollectorMXBean::getCollectionCount)
+        .sum();
   }
 }
