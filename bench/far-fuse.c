@@ -3,8 +3,8 @@
 // It has no cache, checksums, signatures or metadata service. Files are written once and in
 // order, names live in memory, objects are never deleted, and an error of the store ends the process.
 //
-//   cc -O2 -o /tmp/far-fuse bench/far-fuse.c $(pkg-config --cflags --libs fuse3)     # Debian: libfuse3-dev
-//   /tmp/far-fuse 9100 /mnt/limit                                                    # the store's port on 127.0.0.1
+//   cc -O2 -o /tmp/far-fuse bench/far-fuse.c $(pkg-config --cflags --libs fuse3 openssl)   # libfuse3-dev, libssl-dev
+//   /tmp/far-fuse 9100 /mnt/limit target/bench/tools/ca.pem   # the store's port on 127.0.0.1; without the certificate, HTTP
 #define _GNU_SOURCE
 #define FUSE_USE_VERSION 312
 #include <arpa/inet.h>
@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fuse_lowlevel.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +34,7 @@ static struct block *head, *tail, *pool;
 static struct node nodes[NODES] = {[FUSE_ROOT_ID] = {.mode = S_IFDIR | 0755}};
 static _Atomic fuse_ino_t node_count = FUSE_ROOT_ID + 1;
 static int port, open_files, uploads;
+static SSL_CTX *tls_context; // NULL for HTTP
 
 // The caller of the next four functions holds the lock.
 static struct block *allocate(struct file *f, long index, long length, int upload) {
@@ -57,21 +59,43 @@ static void fetch(struct file *f, long index) {
   submit(f->blocks[index] = allocate(f, index, MIN(BLOCK, nodes[f->ino].size - index * BLOCK), 0));
 }
 
-static void transfer(int s, struct block *b) {
+// Both directions are buffered, so that a system call carries many records.
+static SSL *start_tls(int s) {
+  enum { BUFFER = 128 << 10 };
+  SSL *tls = SSL_new(tls_context);
+  BIO *out = BIO_new(BIO_f_buffer());
+  BIO_set_write_buffer_size(out, BUFFER);
+  SSL_set_bio(tls, BIO_new_socket(s, BIO_NOCLOSE), BIO_push(out, BIO_new_socket(s, BIO_NOCLOSE)));
+  SSL_set_read_ahead(tls, 1);
+  SSL_set_default_read_buffer_len(tls, BUFFER);
+  SSL_set_verify(tls, SSL_VERIFY_PEER, NULL);
+  SSL_set_ciphersuites(tls, "TLS_AES_128_GCM_SHA256");
+  if (SSL_connect(tls) != 1) errx(1, "the TLS handshake failed: check the store and its certificate");
+  return tls;
+}
+
+static void send_all(int s, SSL *tls, const char *data, long n) {
+  if (tls ? SSL_write(tls, data, n) != n || BIO_flush(SSL_get_wbio(tls)) != 1 : send(s, data, n, 0) != n) err(1, "send");
+}
+
+static long receive(int s, SSL *tls, char *into, long n, int flags) {
+  long received = tls ? SSL_read(tls, into, n) : recv(s, into, n, flags);
+  if (received <= 0) errx(1, "the store closed the connection");
+  return received;
+}
+
+static void transfer(int s, SSL *tls, struct block *b) {
   char header[4096], *body = NULL;
   long n = sprintf(header, "%s /limit/%d-%lu-%ld HTTP/1.1\r\nHost: store\r\nContent-Length: %ld\r\n\r\n",
                    b->upload ? "PUT" : "GET", getpid(), (unsigned long)b->file->ino, b->index, b->upload ? b->length : 0);
-  if (send(s, header, n, 0) != n || (b->upload && send(s, b->data, b->length, 0) != b->length)) err(1, "send");
-  for (n = 0; !body; body = memmem(header, n, "\r\n\r\n", 4)) {
-    long received = recv(s, header + n, sizeof header - n, 0);
-    if (received <= 0) errx(1, "the store closed the connection");
-    n += received;
-  }
+  send_all(s, tls, header, n);
+  if (b->upload) send_all(s, tls, b->data, b->length);
+  for (n = 0; !body; body = memmem(header, n, "\r\n\r\n", 4)) n += receive(s, tls, header + n, sizeof header - n, 0);
   if (memcmp(header, "HTTP/1.1 200", 12)) errx(1, "the store answered %.12s", header);
   if (b->upload) return;
   n -= body + 4 - header;
   memcpy(b->data, body + 4, n);
-  if (n < b->length && recv(s, b->data + n, b->length - n, MSG_WAITALL) != b->length - n) errx(1, "truncated object");
+  while (n < b->length) n += receive(s, tls, b->data + n, b->length - n, MSG_WAITALL);
 }
 
 static void *connection(void *unused) {
@@ -79,13 +103,14 @@ static void *connection(void *unused) {
   int s = socket(AF_INET, SOCK_STREAM, 0), on = 1;
   if (connect(s, (struct sockaddr *)&store, sizeof store)) err(1, "cannot connect to 127.0.0.1:%d", port);
   setsockopt(s, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  SSL *tls = tls_context ? start_tls(s) : NULL;
   pthread_mutex_lock(&lock);
   for (;;) {
     while (!head) pthread_cond_wait(&queued, &lock);
     struct block *b = head;
     head = b->next;
     pthread_mutex_unlock(&lock);
-    transfer(s, b);
+    transfer(s, tls, b);
     pthread_mutex_lock(&lock);
     b->ready = 1, b->file->in_flight--;
     pthread_cond_broadcast(&b->file->done);
@@ -262,7 +287,9 @@ static void *raise_read_ahead(void *directory) {
 }
 
 int main(int argc, char **argv) {
-  if (argc != 3 || (port = atoi(argv[1])) <= 0) errx(2, "usage: far-fuse PORT DIRECTORY");
+  if (argc < 3 || argc > 4 || (port = atoi(argv[1])) <= 0) errx(2, "usage: far-fuse PORT DIRECTORY [CERTIFICATE]");
+  if (argc == 4 && !SSL_CTX_load_verify_locations(tls_context = SSL_CTX_new(TLS_client_method()), argv[3], NULL))
+    errx(2, "%s is not a certificate", argv[3]);
   struct fuse_lowlevel_ops ops = {.init = on_init, .lookup = on_lookup, .getattr = on_getattr, .mkdir = on_mkdir,
       .create = on_create, .open = on_open, .read = on_read, .write = on_write, .flush = on_flush, .fsync = on_fsync,
       .release = on_release, .unlink = on_remove, .rmdir = on_remove, .readdir = on_readdir};

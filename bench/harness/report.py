@@ -26,6 +26,8 @@ COSTS: dict[str, Callable[[Json], float]] = {
     "Server CPU, s": lambda run: run["cpu_seconds"]["metaserver"],
     "GC pause, ms": lambda run: run["longest_pause_millis"],
     "Mount CPU, s": lambda run: run["cpu_seconds"]["mount"],
+    "Mount CPU, s/GiB": lambda run: run["cpu_seconds"]["mount"] * 2**30 / run["bytes"],
+    "Utilization": lambda run: run["utilization"],
     "Machine CPU, s": lambda run: run["machine_cpu_seconds"],
     "Peak MiB": lambda run: sum(run["peak_mib"].values()),
 }
