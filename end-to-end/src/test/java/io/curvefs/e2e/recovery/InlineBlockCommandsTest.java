@@ -8,6 +8,7 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Warmup;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.io.IOException;
 import java.time.Duration;
@@ -109,6 +110,30 @@ class InlineBlockCommandsTest {
     commands.forEach(command -> command.join().ok());
     mount.dropCaches();
     assertThat(Shell.bash(mount.root(), "cmp large clone; tail -c 7 clone")).isEqualTo("inline\n");
+  }
+
+  @Test
+  void warmup_and_export_need_no_upload() {
+    Shell.bash(mount.root(), "mkdir tree");
+    appendInline("tree/f");
+    mount.dropCaches();
+    s3.bucket("exports");
+
+    InProcessCommand.curvefs(
+            "export",
+            mount.path("tree"),
+            "s3://exports/",
+            "--endpoint=" + s3.endpoint(),
+            "--access-key=any",
+            "--secret-key=any")
+        .ok();
+    assertThat(s3.bucket("exports").keys()).containsExactly("f");
+
+    Mount cached = cluster.mount("fs");
+    Warmup.run("add", cached.path("tree")).ok();
+    assertThat(Shell.bash(cached.root(), "cat tree/f")).isEqualTo("inline\n");
+    cached.unmount();
+    assertThat(s3.bucket("data").keys()).doesNotContain(heldKey.join());
   }
 
   @Test
