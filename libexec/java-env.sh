@@ -177,7 +177,7 @@ user_selects_compiler() {
 }
 
 # The interpreter collects the profiles for C2, because C1 code that collects them runs at half the speed.
-interpreter_profiling=(-XX:+UnlockDiagnosticVMOptions -XX:Tier0ProfilingStartPercentage=5 -XX:Tier0InvokeNotifyFreqLog=5)
+interpreter_profiling=(-XX:+UnlockDiagnosticVMOptions -XX:Tier0ProfilingStartPercentage=5 -XX:Tier0InvokeNotifyFreqLog=4)
 
 # choose_compiler CORES [FLAG] : for mounts. With few cores, C2 compiles only what compiler.json names. The thresholds of
 # tier 4 are below those of tier 3, so a method is compiled once: by C2 or, if it is excluded, by C1 without profiling.
@@ -198,7 +198,7 @@ choose_server_compiler() {
   if (($1 <= 2)) && java=$(find_java) && [ "$(java_version "$java")" = 17 ]; then
     compiler=("${interpreter_profiling[@]}" -XX:-C1Profile{Branches,Calls,VirtualCalls,InlinedCalls,Checkcasts}
       -XX:Tier4InvocationThreshold=30000 -XX:Tier4MinInvocationThreshold=5000 -XX:Tier4CompileThreshold=100000
-      -XX:Tier4BackEdgeThreshold=250000)
+      -XX:Tier4BackEdgeThreshold=250000 -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15)
     # Only C2 uses the processor's AES instructions, so the ciphers do not wait.
     compiler+=(-XX:CompileCommand=quiet '-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.*::*,0.03')
   fi
