@@ -34,23 +34,23 @@
     <jackson-bom.version>3.2.2</jackson-bom.version>
     <jraft.version>1.4.1</jraft.version>
     <rocksdbjni.version>11.8.1</rocksdbjni.version>
-    <netty.version>4.1.138.Final</netty.version>
+    <netty.version>4.1.142.Final</netty.version>
     <protobuf.version>3.25.9</protobuf.version>
     <grpc.version>1.86.0</grpc.version>
     <guava.version>33.7.1-jre</guava.version>
     <caffeine.version>3.3.1</caffeine.version>
     <xmemcached.version>2.4.9</xmemcached.version>
-    <micrometer.version>1.17.0</micrometer.version>
+    <micrometer.version>1.17.4</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
     <commons-compress.version>1.28.0</commons-compress.version>
     <progressbar.version>0.10.2</progressbar.version>
     <slf4j.version>2.0.18</slf4j.version>
-    <logback.version>1.5.20</logback.version>
+    <logback.version>1.5.38</logback.version>
     <jspecify.version>1.0.1</jspecify.version>
 
     <!-- Tests and checks. -->
     <junit.version>5.14.1</junit.version>
-    <assertj.version>3.27.6</assertj.version>
+    <assertj.version>3.27.7</assertj.version>
     <jqwik.version>1.10.1</jqwik.version>
     <archunit.version>1.5.0</archunit.version>
     <jmh.version>1.37</jmh.version>
