@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  * @param imported the expected version of an imported object; null for our own immutable objects,
  *     which have a checksum instead
  * @param sendsIfMatch whether the request names the expected ETag; the response's is checked anyway
+ * @param acceptsGzip whether to ask the store not to decompress a gzip-encoded object
  */
 record S3GetBodyReader(
     long objectLength,
@@ -31,7 +32,9 @@ record S3GetBodyReader(
     List<ByteBuffer> into,
     @Nullable ObjectVersion imported,
     boolean sendsIfMatch,
+    boolean acceptsGzip,
     ObjectStoreMetrics metrics) {
+  private static final int SKIP_BUFFER_BYTES = 64 << 10;
 
   S3GetBodyReader {
     Objects.checkFromIndexSize(offset, length, objectLength);
@@ -41,8 +44,25 @@ record S3GetBodyReader(
     }
   }
 
+  S3GetBodyReader(
+      long objectLength,
+      long offset,
+      int length,
+      List<ByteBuffer> into,
+      @Nullable ObjectVersion imported,
+      boolean sendsIfMatch,
+      ObjectStoreMetrics metrics) {
+    this(objectLength, offset, length, into, imported, sendsIfMatch, false, metrics);
+  }
+
+  S3GetBodyReader acceptingGzip() {
+    return new S3GetBodyReader(
+        objectLength, offset, length, into, imported, sendsIfMatch, true, metrics);
+  }
+
   S3GetBodyReader withoutIfMatch() {
-    return new S3GetBodyReader(objectLength, offset, length, into, imported, false, metrics);
+    return new S3GetBodyReader(
+        objectLength, offset, length, into, imported, false, acceptsGzip, metrics);
   }
 
   private boolean whole() {
@@ -62,6 +82,9 @@ record S3GetBodyReader(
     if (imported != null && sendsIfMatch) {
       headers.put("if-match", '"' + imported.etag() + '"');
     }
+    if (acceptsGzip) {
+      headers.put("accept-encoding", "gzip");
+    }
     return headers;
   }
 
@@ -73,13 +96,20 @@ record S3GetBodyReader(
    */
   int read(S3HttpResponse response) throws IOException {
     if (imported != null) {
+      requireStoredEncoding(response);
       requireVersion(imported, response.header("etag"));
     }
-    requireExpected(response);
+    boolean ignoresRange = ignoresRange(response);
+    if (!ignoresRange) {
+      requireExpected(response);
+    }
     UnitChecksums crc = new UnitChecksums();
     try {
+      if (ignoresRange) {
+        skipToOffset(response);
+      }
       fill(response, crc);
-      if (response.read(ByteBuffer.allocate(1)) >= 0) {
+      if (!ignoresRange && response.read(ByteBuffer.allocate(1)) >= 0) {
         throw new DamagedBodyException("more than the " + length + " bytes requested");
       }
     } catch (EOFException e) {
@@ -92,6 +122,35 @@ record S3GetBodyReader(
       }
     }
     return length;
+  }
+
+  /** Google Cloud Storage reveals that it has decompressed an object, whatever the lengths. */
+  private static void requireStoredEncoding(S3HttpResponse response) throws DamagedBodyException {
+    if ("gzip".equals(response.header("x-goog-stored-content-encoding"))
+        && response.header("content-encoding") == null) {
+      throw new DamagedBodyException("the store has decompressed it");
+    }
+  }
+
+  /** Whether the store sends all of a gzip-encoded object instead of the requested range. */
+  private boolean ignoresRange(S3HttpResponse response) {
+    return imported != null
+        && !whole()
+        && response.header("content-range") == null
+        && "gzip".equals(response.header("content-encoding"))
+        && Long.toString(objectLength).equals(response.header("content-length"));
+  }
+
+  private void skipToOffset(S3HttpResponse response) throws IOException {
+    ByteBuffer discarded = ByteBuffer.allocate(SKIP_BUFFER_BYTES);
+    for (long left = offset; left > 0; ) {
+      int count = response.read(discarded.clear().limit((int) Math.min(left, SKIP_BUFFER_BYTES)));
+      if (count < 0) {
+        throw new EOFException();
+      }
+      metrics.received(count);
+      left -= count;
+    }
   }
 
   /** Checks the response's ETag, because some stores and proxies ignore If-Match. */

@@ -9,7 +9,10 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
 /**
@@ -20,7 +23,13 @@ import software.amazon.awssdk.awscore.exception.AwsServiceException;
  * transient failures have already been retried.
  */
 final class S3SourceBucket implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(S3SourceBucket.class);
+
   private final S3ObjectStore store;
+  private final String bucket;
+
+  /** Whether the last read by version id was denied although the current object was readable. */
+  private final AtomicBoolean deniesVersions = new AtomicBoolean();
 
   /**
    * Opens a bucket without any network access. Its location or credentials may change while it is
@@ -31,6 +40,7 @@ final class S3SourceBucket implements AutoCloseable {
    */
   S3SourceBucket(
       Supplier<S3Location> location, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
+    bucket = location.get().bucket();
     store = new S3ObjectStore(location, CaBundle.OF_PROCESS, limits, metrics);
   }
 
@@ -62,23 +72,68 @@ final class S3SourceBucket implements AutoCloseable {
   }
 
   /**
-   * Requests the version by its id, and otherwise the current object if it has the same ETag.
-   * Reading by id needs a permission of its own, and a version may expire after the same content
-   * was uploaded again.
+   * Requests the bytes as they are stored. Some stores decompress a gzip-encoded object unless the
+   * request accepts gzip. The first request does not, because a CDN would compress other objects.
    */
-  private static int get(
+  private int get(
       S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, Duration timeLeft)
       throws IOException {
     long deadline = System.nanoTime() + timeLeft.toNanos();
-    if (!object.versionId().isEmpty()) {
+    try {
+      return getVersionOrCurrent(http, object, reader, deadline);
+    } catch (DamagedBodyException e) {
+      if (!e.complete()) {
+        throw e;
+      }
+      return getVersionOrCurrent(http, object, reader.acceptingGzip(), deadline);
+    }
+  }
+
+  /**
+   * Requests the version by its id, and otherwise the current object if it has the same ETag.
+   * Reading by id needs a permission of its own, and a version may expire after the same content
+   * was uploaded again. A denial only changes the order of the two requests, so it never makes a
+   * readable version unreadable.
+   */
+  private int getVersionOrCurrent(
+      S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, long deadline)
+      throws IOException {
+    if (object.versionId().isEmpty()) {
+      return getCurrent(http, object, reader, deadline);
+    }
+    if (deniesVersions.get()) {
       try {
-        return getVersion(http, object, reader, deadline);
+        return getCurrent(http, object, reader, deadline);
       } catch (AwsServiceException e) {
-        if (!S3FailureClassifier.isVersionUnavailable(e)) {
+        if (e.statusCode() != 412 && e.statusCode() != 404 && e.statusCode() != 403) {
           throw e;
         }
+      } catch (ObjectStoreException e) {
+        // The object was replaced or deleted; its version may be readable by now.
       }
     }
+    try {
+      int count = getVersion(http, object, reader, deadline);
+      deniesVersions.set(false);
+      return count;
+    } catch (AwsServiceException e) {
+      if (!S3FailureClassifier.isVersionUnavailable(e)) {
+        throw e;
+      }
+      int count = getCurrent(http, object, reader, deadline);
+      if (e.statusCode() == 403 && !deniesVersions.getAndSet(true)) {
+        log.warn(
+            "reading objects of bucket '{}' by version id is denied, so imported files become stale when"
+                + " their objects are replaced: allow s3:GetObjectVersion",
+            bucket);
+      }
+      return count;
+    }
+  }
+
+  private int getCurrent(
+      S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, long deadline)
+      throws IOException {
     try {
       return http.get(object.key(), "", reader, until(deadline));
     } catch (AwsServiceException e) {

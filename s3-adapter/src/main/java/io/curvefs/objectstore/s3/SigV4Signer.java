@@ -17,7 +17,7 @@ import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsSessionCredentials;
 
 /**
- * Signs requests with AWS Signature Version 4, covering all headers but not the body. Takes a tenth
+ * Signs requests with AWS Signature Version 4, covering the headers but not the body. Takes a tenth
  * of the CPU time of the SDK's signer. Thread-safe.
  */
 final class SigV4Signer {
@@ -73,12 +73,17 @@ final class SigV4Signer {
     if (credentials instanceof AwsSessionCredentials session) {
       headers.put("x-amz-security-token", session.sessionToken());
     }
+    // Google Cloud Storage and Cloudflare rewrite this header before the signature is verified.
+    String encodings = headers.remove("accept-encoding");
     StringBuilder request = new StringBuilder(512);
     request.append(method).append('\n').append(path).append('\n').append(query).append('\n');
     for (Map.Entry<String, String> header : headers.entrySet()) {
       request.append(header.getKey()).append(':').append(header.getValue()).append('\n');
     }
     String names = String.join(";", headers.keySet());
+    if (encodings != null) {
+      headers.put("accept-encoding", encodings);
+    }
     request.append('\n').append(names).append('\n').append(payloadHash);
 
     String day = time.substring(0, DAY_CHARS);

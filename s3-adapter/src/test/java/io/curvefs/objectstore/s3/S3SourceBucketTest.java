@@ -181,8 +181,14 @@ class S3SourceBucketTest {
         });
     ObjectVersion first = versionOf(objects.put("k", "first"));
     assertThat(text(first)).isEqualTo("first");
+    s3.clearRequests();
+    assertThat(text(versionOf(objects.put("next", "second")))).isEqualTo("second");
+    assertThat(s3.requests()).noneMatch(request -> request.query().containsKey("versionId"));
     objects.put("k", "other");
     assertThat(failure(first, 0, 5)).isEqualTo(Kind.CHANGED);
+
+    s3.beforeRequest(request -> {});
+    assertThat(text(first)).as("once the permission is granted").isEqualTo("first");
   }
 
   @Test
