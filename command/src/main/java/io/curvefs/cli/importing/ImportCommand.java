@@ -19,6 +19,7 @@ import io.curvefs.objectstore.ParallelLister;
 import io.curvefs.objectstore.PrefixListing;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.objectstore.SourceObject;
 import io.curvefs.objectstore.s3.S3PrefixListing;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
@@ -32,6 +33,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -46,8 +48,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "import",
     description = {
-      "Make the objects in a bucket appear as files, without copying them. Only the listing is"
-          + " read, and the bucket is never modified.",
+      "Make the objects in a bucket appear as files, without copying them. The mount first checks"
+          + " that it can read them. The bucket is never modified.",
       "Run it again to add new objects and update changed ones, or to resume an interrupted"
           + " import. Files that were changed locally are kept and reported.",
       "The cluster stores the keys given here and passes them to mounts; later imports of the same"
@@ -114,6 +116,11 @@ public final class ImportCommand extends MetaServerRequestCommand {
   private boolean noVersionIds;
 
   @Option(
+      names = "--no-read-check",
+      description = "Import even if this mount cannot read the objects, for other hosts that can.")
+  private boolean noReadCheck;
+
+  @Option(
       names = "--threads",
       paramLabel = "N",
       defaultValue = "16",
@@ -166,6 +173,11 @@ public final class ImportCommand extends MetaServerRequestCommand {
         if (!(delete && Files.exists(target.path()))) {
           requireObjects(listing, from);
         }
+        sender.startListing(new ParallelLister(listing, from.prefix(), threads));
+        if (!dryRun && !noReadCheck) {
+          List<SourceObject> samples = sender.samples().await(() -> report.progressed(Map.of()));
+          MountReadCheck.run(client, latest.getFileSystem(), source, target.existing(), samples);
+        }
         if (!dryRun) {
           source = SourceRegistryClient.put(client, targetFileSystem(), source);
           Files.createDirectories(target.path());
@@ -174,7 +186,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
             TreeJobHandle.start(
                 dryRun ? target.existing() : target.path(),
                 request(source, from, target, patterns))) {
-          sender.start(new ParallelLister(listing, from.prefix(), threads), job);
+          sender.startSending(job);
           return await(job, sender, report);
         }
       }

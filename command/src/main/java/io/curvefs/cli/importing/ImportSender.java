@@ -9,6 +9,7 @@ import io.curvefs.proto.Timestamp;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -35,6 +36,7 @@ final class ImportSender {
   private final BlockingQueue<byte[]> queue = new LinkedBlockingQueue<>();
 
   private final Semaphore freeBytes = new Semaphore(QUEUED_BYTES_MAX);
+  private final ReadSamples samples = new ReadSamples();
   private final AtomicLong included = new AtomicLong();
   private final AtomicLong excluded = new AtomicLong();
   private final AtomicReference<@Nullable Throwable> failure = new AtomicReference<>();
@@ -49,13 +51,23 @@ final class ImportSender {
     this.acceptsArchived = acceptsArchived;
   }
 
-  /** Starts daemon threads, which do not keep the command alive if the job fails. */
-  void start(ParallelLister lister, TreeJobHandle job) {
-    for (Runnable work : List.<Runnable>of(() -> list(lister), () -> send(job))) {
-      Thread thread = new Thread(work, "import-sender");
-      thread.setDaemon(true);
-      thread.start();
-    }
+  void startListing(ParallelLister lister) {
+    startDaemon(() -> list(lister));
+  }
+
+  void startSending(TreeJobHandle job) {
+    startDaemon(() -> send(job));
+  }
+
+  /** A daemon thread does not keep the command alive if the job fails. */
+  private static void startDaemon(Runnable work) {
+    Thread thread = new Thread(work, "import-sender");
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  ReadSamples samples() {
+    return samples;
   }
 
   /** The objects listed so far that the filter accepts. */
@@ -90,17 +102,22 @@ final class ImportSender {
     } catch (IOException | RuntimeException | Error e) {
       failure.compareAndSet(null, e);
     }
+    samples.finish();
     queue.add(new byte[0]);
   }
 
   private void addPage(List<SourceObject> objects) throws IOException {
     ImportPage.Builder page = ImportPage.newBuilder();
+    List<SourceObject> files = new ArrayList<>();
     for (SourceObject object : objects) {
       String path = object.key().substring(prefix.length());
       boolean isFile = !object.key().endsWith("/");
       if (filter.test(path)) {
         if (isFile) {
           hasIncludedFile = true;
+          if (problem(object).isEmpty()) {
+            files.add(object);
+          }
         }
         Instant modified = object.modified();
         page.addEntries(
@@ -118,6 +135,7 @@ final class ImportSender {
         excludedFile = path;
       }
     }
+    samples.offer(files);
     included.addAndGet(page.getEntriesCount());
     excluded.addAndGet(objects.size() - page.getEntriesCount());
     enqueue(page.build());
@@ -135,7 +153,11 @@ final class ImportSender {
   private void enqueue(ImportPage page) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream(page.getSerializedSize() + 8);
     page.writeDelimitedTo(bytes);
-    freeBytes.acquireUninterruptibly(Math.min(bytes.size(), QUEUED_BYTES_MAX));
+    int size = Math.min(bytes.size(), QUEUED_BYTES_MAX);
+    if (!freeBytes.tryAcquire(size)) {
+      samples.finish(); // only the job empties the queue, and it starts after the read check
+      freeBytes.acquireUninterruptibly(size);
+    }
     if (failure.get() != null) {
       throw new IOException("the job has ended");
     }

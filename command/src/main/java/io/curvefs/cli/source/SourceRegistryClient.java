@@ -75,6 +75,12 @@ public final class SourceRegistryClient {
         scan.setAfter(page.getScanAfter());
       } while (!scan.getAfter().isEmpty());
     }
+    removeUnused(client, fileSystem, source);
+  }
+
+  /** Removes a source to which no file can refer. Idempotent. */
+  public static void removeUnused(AdminClient client, FileSystem fileSystem, ImportSource source)
+      throws IOException {
     RemoveSourceRequest.Builder remove =
         RemoveSourceRequest.newBuilder()
             .setFileSystem(fileSystem.getName())

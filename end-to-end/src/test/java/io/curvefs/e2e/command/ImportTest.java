@@ -2,6 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -105,7 +107,13 @@ class ImportTest {
     bucket.put("set2/other", "1");
 
     assertThat(importWithKeys().ok().out()).startsWith("imported 5 files (5 B) and 2 directories");
-    assertThat(s3.requests()).noneMatch(LoggedS3Request::isObjectRead);
+    assertThat(
+            s3.requests().stream()
+                .filter(LoggedS3Request::isObjectRead)
+                .map(LoggedS3Request::key)
+                .distinct())
+        .as("the read check")
+        .hasSize(1);
     assertThat(contents())
         .isEqualTo("./a +%20M-CM-$/same:1\n./changed:1\n./old/gone:1\n./open:1\n./written:1\n");
 
@@ -138,9 +146,99 @@ class ImportTest {
         .doesNotContain("b.txt");
 
     assertThat(destination).doesNotExist();
+    assertThat(sources()).doesNotContain(url);
+  }
+
+  private static String sources() {
     String meta = "--meta=" + SharedCluster.get().addresses();
-    assertThat(InProcessCommand.curvefs("source", "list", mount.fileSystem(), meta).ok().out())
-        .doesNotContain(url);
+    return InProcessCommand.curvefs("source", "list", mount.fileSystem(), meta).ok().out();
+  }
+
+  private void denyReads() {
+    s3.beforeRequest(
+        request -> {
+          if (request.isObjectRead() && !request.key().endsWith("excluded")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+  }
+
+  @Test
+  @Tag("smoke")
+  void keys_that_can_only_list_create_nothing_and_replace_no_stored_keys() {
+    bucket.put("set/a-empty", "");
+    bucket.putArchived("set/b-cold", new byte[1], "GLACIER");
+    bucket.put("set/c-excluded", "1");
+    bucket.put("set/data", "1");
+    s3.limitPageSize(1);
+    denyReads();
+    assertThat(errorOf(importWithKeys("--archived", "--exclude", "*excluded")))
+        .contains("cannot read " + url + "/data", "s3:GetObject");
+    assertThat(destination).doesNotExist();
+    assertThat(sources()).doesNotContain(bucketName + "/");
+
+    bucket.delete("set/c-excluded");
+    importWithKeys("--archived", "--no-read-check").ok();
+    s3.requireKeys(S3Credentials.of("lister", SECRET));
+    assertThat(errorOf(run("--access-key", "lister", "--secret-key", SECRET)))
+        .contains("cannot read");
+
+    s3.requireKeys(S3Credentials.of("reader", SECRET));
+    s3.beforeRequest(request -> {});
+    run("--archived").ok();
+    assertThat(destination.resolve("data")).hasContent("1");
+    assertThat(sources()).containsOnlyOnce(bucketName + "/");
+  }
+
+  @Test
+  void credentials_that_only_the_command_has_can_be_supplied_to_the_running_mount(
+      @TempDir Path home) throws IOException {
+    bucket.put("set/data", "1");
+    Path keys = home.resolve("credentials");
+    Mount other = SharedCluster.get().unmounted(mount.fileSystem());
+    Shell.run(
+            "env",
+            "-u",
+            "AWS_ACCESS_KEY_ID",
+            "-u",
+            "AWS_PROFILE",
+            "AWS_SHARED_CREDENTIALS_FILE=" + keys,
+            "AWS_CONFIG_FILE=" + home.resolve("config"),
+            Checkout.MOUNT,
+            SharedCluster.get().addresses() + "/" + mount.fileSystem(),
+            Files.createDirectories(other.root()),
+            "-o",
+            "cache_size=0,mount_wait=120,cache_dir=%s.cache,log_file=%s.log"
+                .formatted(other.root(), other.root()))
+        .ok();
+    try {
+      Object[] command = {
+        "env",
+        "AWS_ACCESS_KEY_ID=reader",
+        "AWS_SECRET_ACCESS_KEY=" + SECRET,
+        Checkout.CURVEFS,
+        "import",
+        url,
+        other.path("chain"),
+        "--endpoint",
+        s3.endpoint()
+      };
+      assertThat(errorOf(Shell.run(command)))
+          .contains("not those of your shell", "--access-key", keys.toString());
+      assertThat(other.path("chain")).doesNotExist();
+
+      Files.writeString(
+          keys, "[default]\naws_access_key_id=reader\naws_secret_access_key=" + SECRET);
+      Shell.run(command).ok();
+      assertThat(other.path("chain/data")).hasContent("1");
+    } finally {
+      other.unmount();
+    }
+  }
+
+  private static String errorOf(Shell.Result result) {
+    assertThat(result.exit()).as("%s", result).isOne();
+    return result.err();
   }
 
   @Test

@@ -51,16 +51,28 @@ public final class TreeJobHandle implements AutoCloseable {
    * @param directory a directory in a CurveFS mount
    */
   public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
+    TreeJobHandle job = startIfSupported(directory, request);
+    if (job == null) {
+      throw failure(directory, Errno.EOPNOTSUPP);
+    }
+    return job;
+  }
+
+  /** Like {@link #start}, but returns null if the mount's version lacks this kind of job. */
+  public static @Nullable TreeJobHandle startIfSupported(Path directory, TreeRequest request)
+      throws IOException {
     String adminTicket = ticket(directory, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
     TreeJobHandle job = new TreeJobHandle(channel(directory), id);
+    boolean started = false;
     try {
-      job.channel.set(TreeJobs.START + id, request.toByteArray());
-    } catch (IOException e) {
-      job.descriptor.close();
-      throw e;
+      started = job.channel.set(TreeJobs.START + id, request.toByteArray(), Errno.EOPNOTSUPP);
+    } finally {
+      if (!started) {
+        job.descriptor.close();
+      }
     }
-    return job;
+    return started ? job : null;
   }
 
   /**

@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -79,20 +80,25 @@ public final class ImportJob implements TreeJob {
     workers.join();
   }
 
-  /** The nonce proves that the caller has a token that may use the source. */
+  /** Returns a registered source. The nonce proves that the caller has a token that may use it. */
+  static ImportSource registeredSource(TreeServices mount, int id, ByteString nonce)
+      throws ErrorCodeException {
+    ImportSource source =
+        ImportSources.find(mount.namespace().meta().latestFileSystem(), id)
+            .orElse(ImportSource.getDefaultInstance());
+    if (nonce.isEmpty()
+        || !MessageDigest.isEqual(source.getNonce().toByteArray(), nonce.toByteArray())) {
+      throw new ErrorCodeException(
+          ErrorCode.EACCES,
+          "the source is not registered in the mount's file system: check --meta");
+    }
+    return source;
+  }
+
   private ImportSource source() throws ErrorCodeException {
     ImportSource source = request.getSource();
     if (!request.getDryRun()) {
-      source =
-          ImportSources.find(mount.namespace().meta().latestFileSystem(), source.getId())
-              .orElse(ImportSource.getDefaultInstance());
-      byte[] nonce = source.getNonce().toByteArray();
-      if (nonce.length == 0
-          || !MessageDigest.isEqual(nonce, request.getSource().getNonce().toByteArray())) {
-        throw new ErrorCodeException(
-            ErrorCode.EACCES,
-            "the source is not registered in the mount's file system: check --meta");
-      }
+      source = registeredSource(mount, source.getId(), source.getNonce());
     }
     if (!request.getPrefix().startsWith(source.getPrefix())
         || (request.getNoDestination() && !request.getDryRun())) {

@@ -166,6 +166,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
+      case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }

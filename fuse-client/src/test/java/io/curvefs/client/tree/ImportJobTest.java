@@ -12,6 +12,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -353,6 +354,10 @@ class ImportJobTest {
     assertThatThrownBy(() -> run("a")).isInstanceOf(TreeJobException.class);
     request.setPrefix("set/").getSourceBuilder().clearNonce();
     assertThatThrownBy(() -> run("a")).hasMessageContaining("not registered");
+    CheckSource check = CheckSource.newBuilder().setSource(request.getSource().getId()).build();
+    TreeJob job = new SourceCheckJob(new TreeServices(mount.namespace, mount.vfs), check);
+    assertThatThrownBy(() -> new TreeJobContext(caller, ROOT, 1).run(job))
+        .hasMessageContaining("not registered");
 
     assertThat(tree()).isEmpty();
   }
