@@ -27,15 +27,15 @@ public record S3RequestOptions(BucketOptions chosen, boolean uploadChecksum) {
       new S3RequestOptions(BucketOptions.getDefaultInstance(), false);
 
   public S3RequestOptions {
-    requireValid(chosen);
+    requireWellFormed(chosen);
   }
 
   public static S3RequestOptions of(ObjectStoreConfig config) {
+    requireValid(config.getOptions());
     return new S3RequestOptions(config.getOptions(), config.getUploadChecksum());
   }
 
-  /** Throws {@link IllegalArgumentException}, naming the flag, if an option is invalid. */
-  public static void requireValid(BucketOptions options) {
+  private static void requireWellFormed(BucketOptions options) {
     String sse = options.getSse();
     if (!sse.isEmpty() && !SSE_ALGORITHMS.containsKey(sse)) {
       throw new IllegalArgumentException(
@@ -53,6 +53,15 @@ public record S3RequestOptions(BucketOptions chosen, boolean uploadChecksum) {
       throw new IllegalArgumentException(
           "'" + storageClass + "' is not a class such as STANDARD_IA: check --storage-class");
     }
+  }
+
+  /**
+   * Throws {@link IllegalArgumentException}, naming the flag, if a file system cannot have an
+   * option.
+   */
+  public static void requireValid(BucketOptions options) {
+    requireWellFormed(options);
+    String storageClass = options.getStorageClass();
     if (ARCHIVE_CLASSES.contains(storageClass.toUpperCase(Locale.ROOT))) {
       throw new IllegalArgumentException(
           "objects of class "

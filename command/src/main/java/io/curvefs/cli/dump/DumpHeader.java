@@ -27,8 +27,8 @@ public record DumpHeader(
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {
-  /** The latest version of the dump format, which adds bucket options. */
-  static final int VERSION_MAX = 3;
+  /** The latest version of the dump format, which adds the options of sources. */
+  static final int VERSION_MAX = 4;
 
   public DumpHeader {
     sources = List.copyOf(sources);
@@ -36,8 +36,11 @@ public record DumpHeader(
 
   /** Returns the earliest version that can hold the dump, so that older releases can load it. */
   int version() {
-    if (bucket != null && bucket.hasOptions()) {
+    if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
       return VERSION_MAX;
+    }
+    if (bucket != null && bucket.hasOptions()) {
+      return 3;
     }
     return sources.isEmpty() ? 1 : 2;
   }

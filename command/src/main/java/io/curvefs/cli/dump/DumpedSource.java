@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.slice.ImportSources;
@@ -27,7 +28,11 @@ public record DumpedSource(
     ObjectStoreConfig store = source.getStore();
     return new DumpedSource(
         new DumpHeader.DumpedBucket(
-            store.getBucket(), store.getEndpoint(), store.getRegion(), store.getVirtualHost()),
+            store.getBucket(),
+            store.getEndpoint(),
+            store.getRegion(),
+            store.getVirtualHost(),
+            store.getOptions()),
         source.getPrefix(),
         credentials(source));
   }
@@ -65,11 +70,14 @@ public record DumpedSource(
     return ImportSource.newBuilder()
         .setId(id())
         .setStore(
-            ObjectStoreConfig.newBuilder()
-                .setBucket(bucket.name())
-                .setEndpoint(bucket.endpoint())
-                .setRegion(bucket.region())
-                .setVirtualHost(bucket.virtualHost()))
+            S3RequestOptions.withOptions(
+                ObjectStoreConfig.newBuilder()
+                    .setBucket(bucket.name())
+                    .setEndpoint(bucket.endpoint())
+                    .setRegion(bucket.region())
+                    .setVirtualHost(bucket.virtualHost())
+                    .build(),
+                bucket.options()))
         .setPrefix(prefix)
         .setAnonymous(credentials == CredentialKind.ANONYMOUS)
         .setInheritsKeys(credentials == CredentialKind.INHERITED)

@@ -2,6 +2,7 @@ package io.curvefs.cli.export;
 
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
+import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
@@ -69,6 +70,7 @@ public final class ExportCommand implements Callable<Integer> {
   @Mixin private BucketAddressingOption addressing;
 
   @Mixin private BucketCredentialOptions keys;
+  @Mixin private BucketRequestOptions headers;
 
   @Option(
       names = "--delete",
@@ -130,7 +132,8 @@ public final class ExportCommand implements Callable<Integer> {
         !own.getRegion().isEmpty() && ImportSources.isSameEndpoint(service, own.getEndpoint());
     String area = Objects.requireNonNullElse(region, hasOwnRegion ? own.getRegion() : "us-east-1");
     boolean virtualHost = Boolean.TRUE.equals(addressing.virtualHost());
-    return new S3Location(target.bucket(), service, area, keys.credentials(), virtualHost);
+    return new S3Location(
+        target.bucket(), service, area, keys.credentials(), virtualHost, headers.forExport());
   }
 
   private Path resolveSource() throws IOException {

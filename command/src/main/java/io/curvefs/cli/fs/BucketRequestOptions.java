@@ -9,7 +9,7 @@ import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options that add headers to the requests to a file system's bucket. */
+/** The options that add headers to the requests to a file system's bucket or an export's target. */
 public final class BucketRequestOptions {
   @Option(
       names = "--sse",
@@ -47,6 +47,17 @@ public final class BucketRequestOptions {
    * @throws IllegalArgumentException if the result is invalid
    */
   public BucketOptions appliedTo(BucketOptions before) {
+    BucketOptions result = merged(before);
+    S3RequestOptions.requireValid(result);
+    return result;
+  }
+
+  /** Returns the options of an export, which reads no objects and so may use an archive class. */
+  public S3RequestOptions forExport() {
+    return new S3RequestOptions(merged(BucketOptions.getDefaultInstance()), false);
+  }
+
+  private BucketOptions merged(BucketOptions before) {
     BucketOptions.Builder options = before.toBuilder();
     if (sse != null) {
       options.setSse(normalizedSse(sse));
@@ -66,9 +77,7 @@ public final class BucketRequestOptions {
     if (requesterPays != null) {
       options.setRequesterPays(requesterPays);
     }
-    BucketOptions result = options.build();
-    S3RequestOptions.requireValid(result);
-    return result;
+    return options.build();
   }
 
   /** Also accepts the names that bucket policies and the AWS CLI use. */

@@ -47,6 +47,13 @@ public final class SourceAccessOptions {
   @Option(names = "--anonymous", description = "Read a public bucket without credentials.")
   private boolean anonymous;
 
+  @Option(
+      names = "--requester-pays",
+      negatable = true,
+      description =
+          "Accept the charges of a Requester Pays bucket, also for the reads of all mounts.")
+  private @Nullable Boolean requesterPays;
+
   @Spec(Spec.Target.MIXEE)
   private CommandSpec command;
 
@@ -135,6 +142,15 @@ public final class SourceAccessOptions {
     Boolean virtualHost = addressing.virtualHost();
     if (virtualHost != null) {
       store.setVirtualHost(virtualHost);
+    }
+    if (Boolean.TRUE.equals(requesterPays)) {
+      store.getOptionsBuilder().setRequesterPays(true);
+    } else if (requesterPays != null) {
+      store.clearOptions();
+    }
+    if (source.getAnonymous() && store.getOptions().getRequesterPays()) {
+      throw new IllegalArgumentException(
+          "Requester Pays needs credentials: give keys instead of --anonymous, or --no-requester-pays");
     }
   }
 }

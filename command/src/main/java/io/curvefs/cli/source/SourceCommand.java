@@ -75,7 +75,8 @@ public final class SourceCommand {
         table.row(
             ImportSources.url(source),
             S3Location.of(source).display(),
-            credentials(source),
+            credentials(source)
+                + (source.getStore().getOptions().getRequesterPays() ? ", requester pays" : ""),
             source.getId());
       }
       System.out.print(table);
@@ -91,6 +92,7 @@ public final class SourceCommand {
           .with("endpoint", source.getStore().getEndpoint())
           .with("region", source.getStore().getRegion())
           .with("credentials", credentials(source))
+          .with("requester_pays", source.getStore().getOptions().getRequesterPays())
           .with("created", TimeFormat.instant(source.getCreated()).toString());
     }
 

@@ -14,10 +14,12 @@ import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ImportSources;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -156,6 +158,40 @@ class DumpFormatTest {
   }
 
   @Test
+  void version_4_with_a_requester_pays_source_is_frozen() throws IOException {
+    ImportSource.Builder source = ImportSource.newBuilder().setId(ImportSources.id("", "paid", ""));
+    source
+        .getStoreBuilder()
+        .setBucket("paid")
+        .setRegion("us-east-1")
+        .setVirtualHost(false)
+        .getOptionsBuilder()
+        .setRequesterPays(true);
+    List<DumpedSource> sources = List.of(DumpedSource.of(source.build()));
+    DumpHeader header =
+        new DumpHeader(
+            "train",
+            HEADER.uuid(),
+            HEADER.cluster(),
+            TIME,
+            HEADER.bucket(),
+            0,
+            false,
+            77,
+            null,
+            sources);
+
+    byte[] dump = write(header, List.of(ROOT));
+
+    assertThat(new String(dump, UTF_8))
+        .startsWith("{\"type\":\"curvefs_dump\",\"version\":4,")
+        .contains("\"requester_pays\":true,\"prefix\":\"\"");
+    assertThat(reader(dump).header().sources())
+        .map(DumpedSource::toSource)
+        .containsExactly(source.build());
+  }
+
+  @Test
   void version_2_with_imported_files_is_frozen() throws IOException {
     DumpedSource source =
         new DumpedSource(
@@ -236,7 +272,7 @@ class DumpFormatTest {
   void what_is_no_whole_dump_is_named_for_what_it_is() {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
-    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":4").getBytes(UTF_8), "upgrade");
+    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":5").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused(HexFormat.of().parseHex("28b52ffd0458"), "zstd -dc FILE | curvefs load");
     assertRefused(HexFormat.of().parseHex("fd377a585a0000"), "xz -dc FILE | curvefs load");

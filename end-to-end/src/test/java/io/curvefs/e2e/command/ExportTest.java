@@ -14,6 +14,7 @@ import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.testing.MemoryBucket;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -99,6 +100,44 @@ class ExportTest {
     Shell.bash(mount.path("run"), "rm pipe sparse");
     assertThat(export(mount.path("run"), "s3://models/run/", "--delete").ok().out())
         .contains("exported 0 files", "2 unchanged; 1 deleted");
+  }
+
+  @Test
+  void a_bucket_that_demands_headers_gets_them() {
+    Shell.bash(
+        mount.root(), "mkdir -p strict/empty; cd strict; truncate -s 9M big; echo x > small");
+    s3.beforeRequest(
+        request -> {
+          boolean creates = request.isWrite() && !request.query().containsKey("uploadId");
+          if (!request.headers().containsKey("x-amz-request-payer")
+              || creates != request.headers().containsKey("x-amz-server-side-encryption")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+    Path source = mount.path("strict");
+    assertThat(export(source, "s3://models/").oneLineError()).contains("--requester-pays");
+    assertThat(export(source, "s3://models/", "--requester-pays").err()).contains("--sse");
+
+    export(
+            source,
+            "s3://models/cold",
+            "--requester-pays",
+            "--sse-kms-key-id=alias/models",
+            "--storage-class=DEEP_ARCHIVE")
+        .ok();
+
+    assertThat(bucket.keys()).containsExactly("cold/big", "cold/empty/", "cold/small");
+    assertThat(s3.writeRequests())
+        .filteredOn(
+            request ->
+                request.key().startsWith("cold/") && !request.query().containsKey("uploadId"))
+        .isNotEmpty()
+        .allSatisfy(
+            request ->
+                assertThat(request.headers())
+                    .containsEntry("x-amz-server-side-encryption", "aws:kms")
+                    .containsEntry("x-amz-server-side-encryption-aws-kms-key-id", "alias/models")
+                    .containsEntry("x-amz-storage-class", "DEEP_ARCHIVE"));
   }
 
   @Test

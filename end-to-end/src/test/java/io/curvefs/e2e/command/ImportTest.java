@@ -242,6 +242,28 @@ class ImportTest {
   }
 
   @Test
+  void requester_pays_is_stored_for_mounts_and_later_imports() {
+    bucket.put("set/a", "paid");
+    s3.beforeRequest(
+        request -> {
+          if (!"requester".equals(request.headers().get("x-amz-request-payer"))) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+    assertThat(importWithKeys().oneLineError()).contains("--requester-pays");
+
+    importWithKeys("--requester-pays").ok();
+
+    assertThat(destination.resolve("a")).hasContent("paid");
+    assertThat(run().ok().out()).contains("1 unchanged");
+    String meta = "--meta=" + SharedCluster.get().addresses();
+    assertThat(InProcessCommand.curvefs("source", "list", mount.fileSystem(), meta).ok().out())
+        .contains("keys, requester pays");
+    assertThat(run("--anonymous").oneLineError()).contains("needs credentials");
+    assertThat(run("--no-requester-pays").oneLineError()).contains("denied");
+  }
+
+  @Test
   void the_root_of_a_mount_can_be_the_destination() {
     bucket.put("set/top", "1");
     destination = mount.root();

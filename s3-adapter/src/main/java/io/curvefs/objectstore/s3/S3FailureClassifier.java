@@ -202,7 +202,7 @@ final class S3FailureClassifier {
     if (status == 403) {
       return denied(
           quote(response),
-          "check the bucket's policy and the permissions of the credentials",
+          "check the bucket's policy and the permissions of the credentials; some buckets require --requester-pays, or --sse for uploads",
           response);
     }
     if (isOverload(status, code) || response.isThrottlingException()) {
