@@ -24,6 +24,9 @@ public sealed interface S3Credentials {
 
   record DefaultChain() implements S3Credentials {}
 
+  /** The credentials of a profile in this process's AWS files, and no others. */
+  record Profile(String name) implements S3Credentials {}
+
   /** A pair of keys. {@link #toString} hides the secret. */
   record StaticKeys(String accessKey, String secretKey) implements S3Credentials {
     public StaticKeys {

@@ -4,6 +4,8 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.net.URI;
 import java.net.URISyntaxException;
+import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -30,6 +32,8 @@ public record S3Location(
       Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]");
   private static final Pattern HOST_LABEL = Pattern.compile("[a-z0-9][a-z0-9-]*[a-z0-9]");
   private static final Pattern ADDRESS = Pattern.compile("[0-9.]+|\\[.*\\]");
+  private static final Pattern AWS_REGIONAL =
+      Pattern.compile("https://s3[.]([a-z0-9-]+)[.]amazonaws[.]com([.]cn)?");
   private static final Pattern REGION = Pattern.compile("[A-Za-z0-9-]{2,32}");
 
   public S3Location {
@@ -39,7 +43,7 @@ public record S3Location(
               + bucket
               + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes): check --bucket or the s3:// URL");
     }
-    if (!REGION.matcher(region).matches()) {
+    if (!isRegion(region)) {
       throw new IllegalArgumentException(
           "'" + region + "' is not a region such as us-east-1: check --region");
     }
@@ -74,6 +78,26 @@ public record S3Location(
     return new S3Location(bucket, endpoint, region, credentials, inHost, options);
   }
 
+  /** Returns the location in another region. A regional endpoint of AWS changes with it. */
+  public S3Location withRegion(String other) {
+    String service = AWS_REGIONAL.matcher(endpoint).matches() ? awsEndpoint(other) : endpoint;
+    return new S3Location(bucket, service, other, credentials, virtualHost, options);
+  }
+
+  /** Returns the region in a regional endpoint of AWS. */
+  public static Optional<String> regionOf(String endpoint) {
+    Matcher url = AWS_REGIONAL.matcher(endpoint);
+    return url.matches() ? Optional.of(url.group(1)) : Optional.empty();
+  }
+
+  public static boolean isRegion(String name) {
+    return REGION.matcher(name).matches();
+  }
+
+  public static String awsEndpoint(String region) {
+    return "https://s3." + region + ".amazonaws.com" + (region.startsWith("cn-") ? ".cn" : "");
+  }
+
   /** Rejects a directory bucket of S3 Express One Zone, or an access point of one, by its name. */
   public void requireGeneralPurposeBucket() throws ObjectStoreException {
     String host = url().getHost();
@@ -105,7 +129,7 @@ public record S3Location(
 
   /** Returns the base URL for requests. */
   public URI url() {
-    return URI.create(endpoint.isEmpty() ? "https://s3." + region + ".amazonaws.com" : endpoint);
+    return URI.create(endpoint.isEmpty() ? awsEndpoint(region) : endpoint);
   }
 
   /** Describes the endpoint for messages. */
@@ -141,7 +165,10 @@ public record S3Location(
 
   private static IllegalArgumentException badEndpoint(String endpoint, @Nullable Throwable cause) {
     return new IllegalArgumentException(
-        "'" + endpoint + "' is not an endpoint such as http://host:9000: check --endpoint", cause);
+        "'"
+            + endpoint
+            + "' is not an endpoint such as http://host:9000: check --endpoint or your AWS settings",
+        cause);
   }
 
   /**
@@ -170,7 +197,9 @@ public record S3Location(
             store.bucket,
             store.endpoint,
             store.region,
-            S3Credentials.anonymous(),
+            source.getProfile().isEmpty()
+                ? S3Credentials.anonymous()
+                : new S3Credentials.Profile(source.getProfile()),
             store.virtualHost,
             store.options)
         : store;

@@ -103,7 +103,8 @@ final class DumpLineParser {
             Arrays.stream(DumpedSource.CredentialKind.values())
                 .filter(kind -> kind.text().equals(text("credentials")))
                 .findAny()
-                .orElseThrow(() -> invalidValue("credentials")));
+                .orElseThrow(() -> invalidValue("credentials")),
+            textOrEmpty("profile"));
     if (source.id() != number("id", Integer.MAX_VALUE)) {
       throw new IllegalArgumentException("a source's id does not match its location");
     }

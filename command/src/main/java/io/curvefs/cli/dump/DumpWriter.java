@@ -77,6 +77,9 @@ public final class DumpWriter {
   private static JsonLineBuilder source(DumpedSource source) {
     JsonLineBuilder json = new JsonLineBuilder().raw("id", source.id());
     addBucket(json, source.bucket());
+    if (!source.profile().isEmpty()) {
+      json.text("profile", source.profile());
+    }
     return json.text("prefix", source.prefix()).text("credentials", source.credentials().text());
   }
 

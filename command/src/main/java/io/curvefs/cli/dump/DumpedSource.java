@@ -6,9 +6,13 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.slice.ImportSources;
 import java.util.Locale;
 
-/** An import source in a dump. It never includes access keys. */
+/**
+ * An import source in a dump. It never includes access keys.
+ *
+ * @param profile the AWS profile that replaces anonymous access; empty if there is none
+ */
 public record DumpedSource(
-    DumpHeader.DumpedBucket bucket, String prefix, CredentialKind credentials) {
+    DumpHeader.DumpedBucket bucket, String prefix, CredentialKind credentials, String profile) {
   /** How the source was accessed. */
   public enum CredentialKind {
     /** Keys stored in the metaservers, which must be given again after a load. */
@@ -34,7 +38,8 @@ public record DumpedSource(
             store.getVirtualHost(),
             store.getOptions()),
         source.getPrefix(),
-        credentials(source));
+        credentials(source),
+        source.getProfile());
   }
 
   private static CredentialKind credentials(ImportSource source) {
@@ -79,6 +84,7 @@ public record DumpedSource(
                     .build(),
                 bucket.options()))
         .setPrefix(prefix)
+        .setProfile(profile)
         .setAnonymous(credentials == CredentialKind.ANONYMOUS)
         .setInheritsKeys(credentials == CredentialKind.INHERITED)
         .build();

@@ -3,20 +3,20 @@ package io.curvefs.cli.export;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
+import io.curvefs.cli.fs.BucketResolver;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
-import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -58,14 +58,20 @@ public final class ExportCommand implements Callable<Integer> {
       names = "--endpoint",
       paramLabel = "URL",
       description =
-          "S3 endpoint of the target; '' for AWS. Default: that of the file system's bucket")
+          "S3 endpoint of the target; '' for AWS. Default: that of the file system if it has the bucket, else that of your AWS settings")
   private @Nullable String endpoint;
 
   @Option(
       names = "--region",
       paramLabel = "REGION",
-      description = "S3 region of the target. Default: as for --endpoint, else us-east-1")
+      description = "S3 region of the target. Default: detected")
   private @Nullable String region;
+
+  @Option(
+      names = "--profile",
+      paramLabel = "NAME",
+      description = "AWS profile with the endpoint and the credentials.")
+  private @Nullable String profile;
 
   @Mixin private BucketAddressingOption addressing;
 
@@ -113,10 +119,12 @@ public final class ExportCommand implements Callable<Integer> {
     S3Prefix target = S3Prefix.parse(url);
     Path root = resolveSource();
     FileSystem locations = TreeJobHandle.locations(root, target.bucket(), target.prefix());
-    S3Location requested = requestedLocation(target, locations.getObjectStore());
-    ExportTargetGuard.requireNoSource(
-        target, requested.endpoint(), locations.getSourcesList(), isOtherService);
-    S3Location location = probe(requested, target.prefix());
+    BucketResolver resolver = new BucketResolver(endpoint, region, profile);
+    S3Location location =
+        resolver.locate(
+            locations,
+            resolver.namedEndpoint(),
+            (service, usesSettings) -> resolveAt(resolver, locations, target, service));
     ExportReport report = new ExportReport(target, dryRun, json);
     try (TreeExporter exporter =
         new TreeExporter(
@@ -126,14 +134,31 @@ public final class ExportCommand implements Callable<Integer> {
     return report.hasSkipped() ? 1 : 0;
   }
 
-  private S3Location requestedLocation(S3Prefix target, ObjectStoreConfig own) {
-    String service = Objects.requireNonNullElse(endpoint, own.getEndpoint());
+  private S3Location resolveAt(
+      BucketResolver resolver, FileSystem locations, S3Prefix target, String service)
+      throws IOException {
+    ObjectStoreConfig own = locations.getObjectStore();
     boolean hasOwnRegion =
         !own.getRegion().isEmpty() && ImportSources.isSameEndpoint(service, own.getEndpoint());
-    String area = Objects.requireNonNullElse(region, hasOwnRegion ? own.getRegion() : "us-east-1");
-    boolean virtualHost = Boolean.TRUE.equals(addressing.virtualHost());
-    return new S3Location(
-        target.bucket(), service, area, keys.credentials(), virtualHost, headers.forExport());
+    S3Location requested =
+        new S3Location(
+            target.bucket(),
+            resolver.expand(service),
+            hasOwnRegion ? own.getRegion() : BucketResolver.DEFAULT_REGION,
+            credentials(resolver),
+            Boolean.TRUE.equals(addressing.virtualHost()),
+            headers.forExport());
+    ExportTargetGuard.requireNoSource(
+        target, requested.endpoint(), locations.getSourcesList(), isOtherService);
+    return resolver.probe(
+        requested, target.prefix(), hasOwnRegion, addressing.virtualHost() == null);
+  }
+
+  private S3Credentials credentials(BucketResolver resolver) {
+    if (profile == null) {
+      keys.requirePair();
+    }
+    return keys.access().isEmpty() ? resolver.settings().credentials() : keys.credentials();
   }
 
   private Path resolveSource() throws IOException {
@@ -144,15 +169,6 @@ public final class ExportCommand implements Callable<Integer> {
               + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
     }
     return root;
-  }
-
-  /** Fails within seconds if the endpoint or the credentials are wrong. */
-  private S3Location probe(S3Location location, String prefix) throws IOException {
-    if (addressing.virtualHost() == null) {
-      return AddressingStyleDetector.detect(location, prefix);
-    }
-    AddressingStyleDetector.probe(location, prefix);
-    return location;
   }
 
   /** After SIGINT or SIGTERM, the process exits with that signal's usual status. */

@@ -1,6 +1,7 @@
 package io.curvefs.cli.fs;
 
 import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.s3.AwsSettings;
 import picocli.CommandLine.Option;
 
 /** Command-line options for a bucket's credentials. */
@@ -34,6 +35,14 @@ public final class BucketCredentialOptions {
   public S3Credentials credentials() {
     requirePair();
     return access.isEmpty() ? S3Credentials.defaultChain() : S3Credentials.of(access, secret);
+  }
+
+  /** Returns the keys for {@code --store-keys}. */
+  public S3Credentials.StaticKeys keysToStore(AwsSettings settings) {
+    if (!access.isEmpty()) {
+      throw new IllegalArgumentException("give either --store-keys or --access-key, not both");
+    }
+    return settings.longTermKeys();
   }
 
   public void requirePair() {

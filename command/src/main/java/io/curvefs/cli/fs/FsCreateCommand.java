@@ -6,6 +6,7 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
+import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
@@ -40,16 +41,24 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
   @Option(
       names = "--endpoint",
       paramLabel = "URL",
-      defaultValue = "",
-      description = "S3 endpoint. Default: the AWS endpoint of the region")
-  private String endpoint;
+      description = "S3 endpoint; '' for AWS. Default: that of your AWS settings, else AWS")
+  private @Nullable String endpoint;
+
+  @Option(names = "--region", paramLabel = "REGION", description = "S3 region. Default: detected")
+  private @Nullable String region;
 
   @Option(
-      names = "--region",
-      paramLabel = "REGION",
-      defaultValue = "us-east-1",
-      description = "S3 region. Default: ${DEFAULT-VALUE}")
-  private String region;
+      names = "--profile",
+      paramLabel = "NAME",
+      description =
+          "AWS profile with the endpoint and the region. Needs --store-keys or --access-key.")
+  private @Nullable String profile;
+
+  @Option(
+      names = "--store-keys",
+      description =
+          "Store the keys of your AWS profile or environment in the cluster, which passes them to mounts.")
+  private boolean storesKeys;
 
   @Mixin private BucketAddressingOption addressing;
 
@@ -132,27 +141,20 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
 
   private void createInBucket(AdminClient client, CreateFsRequest.Builder request, String named)
       throws IOException {
-    Boolean virtualHost = addressing.virtualHost();
-    S3Location checked =
-        new S3Location(
-            named, endpoint, region, keys.credentials(), Boolean.TRUE.equals(virtualHost));
-    ObjectStoreConfig.Builder store =
-        ObjectStoreConfig.newBuilder()
-            .setBucket(checked.bucket())
-            .setEndpoint(checked.endpoint())
-            .setRegion(checked.region())
-            .setAccessKey(keys.access())
-            .setSecretKey(keys.secret());
-    if (virtualHost != null) {
-      store.setVirtualHost(virtualHost);
+    BucketResolver resolver = new BucketResolver(endpoint, region, profile);
+    if (profile != null && !storesKeys && keys.access().isEmpty()) {
+      throw new IllegalArgumentException(
+          "metaservers and mounts cannot use your profile: add --store-keys to store its keys in the cluster, or set AWS_PROFILE instead of --profile if they have their own credentials");
     }
-    BucketOptions options = headers.appliedTo(BucketOptions.getDefaultInstance());
-    BucketRequestOptions.requireSupport(client, options);
-    request
-        .setUuid(UUID.randomUUID().toString())
-        .setObjectStore(S3RequestOptions.withOptions(store.build(), options));
-    client.callCoordinator(
-        CoordinateRequest.newBuilder().setCreateFs(request), CommandTimeouts.LONG);
+    S3Location requested =
+        new S3Location(
+            named,
+            endpoint != null ? endpoint : resolver.settings().endpoint(),
+            BucketResolver.DEFAULT_REGION,
+            storesKeys ? keys.keysToStore(resolver.settings()) : keys.credentials(),
+            Boolean.TRUE.equals(addressing.virtualHost()));
+    S3Location checked =
+        resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
     if (request.getSmallWrites()
         && !client.route(name, CommandTimeouts.LONG).getFileSystem().hasSmallWrites()) {
@@ -162,5 +164,29 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
               + name
               + " --small-writes on'");
     }
+  }
+
+  /** The metaserver probes the bucket, because this host may have no access to it. */
+  private S3Location createAt(
+      AdminClient client, CreateFsRequest.Builder request, S3Location location) throws IOException {
+    ObjectStoreConfig.Builder store =
+        ObjectStoreConfig.newBuilder()
+            .setBucket(location.bucket())
+            .setEndpoint(location.endpoint())
+            .setRegion(location.region());
+    if (location.credentials() instanceof S3Credentials.StaticKeys pair) {
+      store.setAccessKey(pair.accessKey()).setSecretKey(pair.secretKey());
+    }
+    if (addressing.virtualHost() != null) {
+      store.setVirtualHost(location.virtualHost());
+    }
+    BucketOptions options = headers.appliedTo(BucketOptions.getDefaultInstance());
+    BucketRequestOptions.requireSupport(client, options);
+    request
+        .setUuid(UUID.randomUUID().toString())
+        .setObjectStore(S3RequestOptions.withOptions(store.build(), options));
+    client.callCoordinator(
+        CoordinateRequest.newBuilder().setCreateFs(request), CommandTimeouts.LONG);
+    return location;
   }
 }

@@ -2,9 +2,11 @@ package io.curvefs.cli.source;
 
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
+import io.curvefs.cli.fs.BucketResolver;
+import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
-import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.objectstore.s3.AwsSettings;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -22,8 +24,8 @@ import picocli.CommandLine.Spec;
 
 /**
  * The options that say where an import source is and how to read it. What they leave open is taken
- * from a registered source that contains the URL, or else from the file system's own bucket. Stored
- * keys are only ever used for the endpoint that they were stored for.
+ * from a registered source that contains the URL, the file system's own bucket or the AWS settings.
+ * Stored keys are only ever used for the endpoint that they were stored for.
  */
 public final class SourceAccessOptions {
   @Option(
@@ -31,14 +33,27 @@ public final class SourceAccessOptions {
       paramLabel = "URL",
       description =
           "S3 endpoint of the source; '' for AWS. Default: that of the registered source, else"
-              + " that of the file system's bucket")
+              + " that of the file system if it has the bucket, else that of your AWS settings")
   private @Nullable String endpoint;
 
   @Option(
       names = "--region",
       paramLabel = "REGION",
-      description = "S3 region of the source. Default: as for --endpoint, else us-east-1")
+      description = "S3 region of the source. Default: detected")
   private @Nullable String region;
+
+  @Option(
+      names = "--profile",
+      paramLabel = "NAME",
+      description =
+          "AWS profile with the endpoint and the credentials. Mounts need a profile of this name too, unless you pass --store-keys.")
+  private @Nullable String profile;
+
+  @Option(
+      names = "--store-keys",
+      description =
+          "Store the keys of your AWS profile or environment in the cluster, which passes them to mounts.")
+  private boolean storesKeys;
 
   @Mixin private BucketAddressingOption addressing;
 
@@ -66,36 +81,62 @@ public final class SourceAccessOptions {
   public ImportSource resolve(Routing latest, S3Prefix url) throws IOException {
     FileSystem fileSystem = latest.getFileSystem();
     SourceRegistryClient.requireSupport(latest);
-    String service = endpointOf(fileSystem, url);
+    BucketResolver resolver = new BucketResolver(endpoint, region, profile);
+    String named = resolver.namedEndpoint();
+    return resolver.locate(
+        fileSystem,
+        named != null ? named : registeredEndpoint(fileSystem, url),
+        (service, usesSettings) -> resolveAt(resolver, fileSystem, url, service, usesSettings));
+  }
+
+  private ImportSource resolveAt(
+      BucketResolver resolver,
+      FileSystem fileSystem,
+      S3Prefix url,
+      String chosen,
+      boolean usesSettings)
+      throws IOException {
+    ObjectStoreConfig own = fileSystem.getObjectStore();
+    // An empty endpoint stays if a source's id or the file system's keys depend on it.
+    boolean isStored =
+        ImportSources.covering(fileSystem, chosen, url.bucket(), url.prefix()).isPresent()
+            || (ImportSources.isSameEndpoint(own.getEndpoint(), chosen)
+                && !own.getAccessKey().isEmpty()
+                && !usesSettings
+                && !hasCredentialOption());
+    String service = isStored ? chosen : resolver.expand(chosen);
     Optional<ImportSource> registered =
         ImportSources.covering(fileSystem, service, url.bucket(), url.prefix());
     ImportSource base = registered.orElseGet(() -> unregistered(fileSystem, service, url));
     ImportSource.Builder source = base.toBuilder();
+    if (hasCredentialOption() || usesSettings) {
+      setCredentials(source, credentials(resolver.settings()));
+    }
     applyTo(source);
+    S3Location found =
+        resolver.probe(
+            S3Location.of(source.build()),
+            url.prefix(),
+            registered.isPresent() || base.getInheritsKeys(),
+            !source.getStore().hasVirtualHost());
+    source.getStoreBuilder().setEndpoint(found.endpoint()).setRegion(found.region());
     if (!source.build().equals(base)) { // other options for a part of a source make a new one
       source.setPrefix(url.prefix());
     }
-    S3Location location = S3Location.of(source.build());
-    if (source.getStore().hasVirtualHost()) {
-      AddressingStyleDetector.probe(location, url.prefix());
-    } else {
-      S3Location detected = AddressingStyleDetector.detect(location, url.prefix());
-      source.getStoreBuilder().setVirtualHost(detected.virtualHost());
-    }
-    return source.setId(ImportSources.id(service, url.bucket(), source.getPrefix())).build();
+    source.getStoreBuilder().setVirtualHost(found.virtualHost());
+    return source
+        .setId(ImportSources.id(found.endpoint(), url.bucket(), source.getPrefix()))
+        .build();
   }
 
-  private String endpointOf(FileSystem fileSystem, S3Prefix url) {
-    if (endpoint != null) {
-      return endpoint;
-    }
+  private static @Nullable String registeredEndpoint(FileSystem fileSystem, S3Prefix url) {
     List<ImportSource> registered =
         fileSystem.getSourcesList().stream()
             .filter(source -> source.getStore().getBucket().equals(url.bucket()))
             .filter(source -> url.prefix().startsWith(source.getPrefix()))
             .toList();
     if (registered.isEmpty()) {
-      return fileSystem.getObjectStore().getEndpoint();
+      return null;
     }
     String first = registered.get(0).getStore().getEndpoint();
     for (ImportSource other : registered) {
@@ -112,7 +153,7 @@ public final class SourceAccessOptions {
     ObjectStoreConfig.Builder store =
         isOwnService
             ? own.toBuilder().clearVirtualHost().clearOptions().clearUploadChecksum()
-            : ObjectStoreConfig.newBuilder().setRegion("us-east-1");
+            : ObjectStoreConfig.newBuilder().setRegion(BucketResolver.DEFAULT_REGION);
     return ImportSource.newBuilder()
         .setStore(store.setEndpoint(service).setBucket(url.bucket()))
         .setPrefix(url.prefix())
@@ -120,25 +161,44 @@ public final class SourceAccessOptions {
         .build();
   }
 
-  private void applyTo(ImportSource.Builder source) {
-    // $CURVEFS_SECRET_KEY alone may have been meant for another command.
-    boolean hasKeys =
-        Stream.of("--access-key", "--secret-key")
-            .anyMatch(command.commandLine().getParseResult()::hasMatchedOption);
-    if (hasKeys && anonymous) {
+  /** Ignores $CURVEFS_SECRET_KEY, which alone may have been meant for another command. */
+  private boolean hasKeys() {
+    return Stream.of("--access-key", "--secret-key")
+        .anyMatch(command.commandLine().getParseResult()::hasMatchedOption);
+  }
+
+  private boolean hasCredentialOption() {
+    return hasKeys() || anonymous || storesKeys;
+  }
+
+  private S3Credentials credentials(AwsSettings settings) {
+    if (!anonymous) {
+      return storesKeys
+          ? keys.keysToStore(settings)
+          : hasKeys() ? keys.credentials() : settings.credentials();
+    }
+    if (hasKeys() || storesKeys) {
       throw new IllegalArgumentException("give either --anonymous or keys, not both");
     }
-    if (hasKeys) {
-      keys.requirePair();
+    return S3Credentials.anonymous();
+  }
+
+  private static void setCredentials(ImportSource.Builder source, S3Credentials credentials) {
+    source
+        .clearInheritsKeys()
+        .clearProfile()
+        .setAnonymous(credentials instanceof S3Credentials.Anonymous);
+    source.getStoreBuilder().clearAccessKey().clearSecretKey();
+    if (credentials instanceof S3Credentials.StaticKeys pair) {
+      source.getStoreBuilder().setAccessKey(pair.accessKey()).setSecretKey(pair.secretKey());
+    } else if (credentials instanceof S3Credentials.Profile named) {
+      // Mounts of older versions must not sign with their credential chain instead.
+      source.setProfile(named.name()).setAnonymous(true);
     }
+  }
+
+  private void applyTo(ImportSource.Builder source) {
     ObjectStoreConfig.Builder store = source.getStoreBuilder();
-    if (hasKeys || anonymous) {
-      store.setAccessKey(keys.access()).setSecretKey(hasKeys ? keys.secret() : "");
-      source.setAnonymous(anonymous).clearInheritsKeys();
-    }
-    if (region != null) {
-      store.setRegion(region);
-    }
     Boolean virtualHost = addressing.virtualHost();
     if (virtualHost != null) {
       store.setVirtualHost(virtualHost);
@@ -148,7 +208,9 @@ public final class SourceAccessOptions {
     } else if (requesterPays != null) {
       store.clearOptions();
     }
-    if (source.getAnonymous() && store.getOptions().getRequesterPays()) {
+    if (source.getAnonymous()
+        && source.getProfile().isEmpty()
+        && store.getOptions().getRequesterPays()) {
       throw new IllegalArgumentException(
           "Requester Pays needs credentials: give keys instead of --anonymous, or --no-requester-pays");
     }

@@ -98,7 +98,7 @@ public final class SourceCommand {
 
     private static String credentials(ImportSource source) {
       if (source.getAnonymous()) {
-        return "anonymous";
+        return source.getProfile().isEmpty() ? "anonymous" : "profile:" + source.getProfile();
       }
       if (source.getInheritsKeys()) {
         return "inherited";

@@ -197,7 +197,8 @@ class DumpFormatTest {
         new DumpedSource(
             new DumpHeader.DumpedBucket("datasets", "https://other", "eu-west-1", true),
             "image net/",
-            DumpedSource.CredentialKind.KEYS);
+            DumpedSource.CredentialKind.KEYS,
+            "");
     DumpHeader header =
         new DumpHeader(
             "train",

@@ -214,7 +214,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     FileSystem latest = mount.namespace().meta().latestFileSystem();
-    FileSystem.Builder reply = FileSystem.newBuilder();
+    FileSystem.Builder reply = FileSystem.newBuilder().setName(latest.getName());
     reply
         .getObjectStoreBuilder()
         .setEndpoint(latest.getObjectStore().getEndpoint())

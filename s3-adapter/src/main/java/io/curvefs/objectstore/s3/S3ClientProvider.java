@@ -2,7 +2,6 @@ package io.curvefs.objectstore.s3;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreMetrics;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -10,11 +9,6 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
-import software.amazon.awssdk.auth.credentials.AwsCredentials;
-import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 
 /**
  * Provides the clients for the bucket's current location: our own HTTP client, and the SDK client
@@ -54,7 +48,7 @@ final class S3ClientProvider {
   private final CaBundle trusted;
   private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
-  private final CurrentCredentialsProvider credentials = new CurrentCredentialsProvider();
+  private final CurrentCredentialsProvider credentials;
 
   /** Includes the clients of former locations, which may still be in use. A bucket rarely moves. */
   private final List<EndpointClients> all = new CopyOnWriteArrayList<>();
@@ -74,6 +68,7 @@ final class S3ClientProvider {
     this.trusted = trusted;
     this.limits = limits;
     this.metrics = metrics;
+    this.credentials = new CurrentCredentialsProvider(() -> locationSupplier.get().credentials());
     this.current = open(locationSupplier.get());
     all.add(current);
   }
@@ -134,35 +129,5 @@ final class S3ClientProvider {
       clients.sdk.close();
     }
     credentials.close();
-  }
-
-  /** Resolves the current credentials for each request. Creates the default chain lazily. */
-  private final class CurrentCredentialsProvider implements AwsCredentialsProvider {
-    @GuardedBy("this")
-    private @Nullable DefaultCredentialsProvider chain;
-
-    @Override
-    public AwsCredentials resolveCredentials() {
-      S3Credentials configured = locationSupplier.get().credentials();
-      if (configured instanceof S3Credentials.StaticKeys keys) {
-        return AwsBasicCredentials.create(keys.accessKey(), keys.secretKey());
-      }
-      return configured instanceof S3Credentials.Anonymous
-          ? AnonymousCredentialsProvider.create().resolveCredentials()
-          : chain().resolveCredentials();
-    }
-
-    private synchronized DefaultCredentialsProvider chain() {
-      if (chain == null) {
-        chain = DefaultCredentialsProvider.builder().build();
-      }
-      return chain;
-    }
-
-    synchronized void close() {
-      if (chain != null) {
-        chain.close();
-      }
-    }
   }
 }

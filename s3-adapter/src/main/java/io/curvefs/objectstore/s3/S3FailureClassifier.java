@@ -10,6 +10,7 @@ import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
 import java.nio.channels.ClosedByInterruptException;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeoutException;
 import javax.net.ssl.SSLException;
@@ -76,6 +77,11 @@ final class S3FailureClassifier {
   ObjectStoreException classify(String operation, Throwable cause) {
     if (cause instanceof ObjectStoreException already) {
       return already;
+    }
+    AwsProfileException profile = find(cause, AwsProfileException.class);
+    if (profile != null) {
+      return new ObjectStoreException(
+          Kind.ACCESS_DENIED, String.valueOf(profile.getMessage()), cause);
     }
     DamagedBodyException damage = find(cause, DamagedBodyException.class);
     if (damage != null) {
@@ -218,11 +224,21 @@ final class S3FailureClassifier {
           "%s failed: no such object in bucket '%s'".formatted(operation, location().bucket()),
           response);
     }
-    if (status / 100 == 3 || code.equals("AuthorizationHeaderMalformed")) {
+    Optional<String> regionAdvice =
+        RegionDetector.namedBy(response)
+            .filter(named -> !named.equals(location().region()))
+            .map(RegionDetector.ADVICE::concat);
+    if (regionAdvice.isPresent()
+        || status / 100 == 3
+        || code.equals("AuthorizationHeaderMalformed")) {
       return new ObjectStoreException(
           Kind.REJECTED,
-          "bucket '%s' is not in region %s (%s): check --region and --endpoint"
-              .formatted(location().bucket(), location().region(), quote(response)),
+          "bucket '%s' is not in region %s (%s): %s"
+              .formatted(
+                  location().bucket(),
+                  location().region(),
+                  quote(response),
+                  regionAdvice.orElse("check --region and --endpoint")),
           response);
     }
     return new ObjectStoreException(

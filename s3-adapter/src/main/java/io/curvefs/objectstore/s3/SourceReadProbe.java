@@ -83,7 +83,10 @@ public final class SourceReadProbe {
           .formatted(System.getProperty("user.name"));
     }
     if (source.getAnonymous()) {
-      return "anonymously";
+      return source.getProfile().isEmpty()
+          ? "anonymously"
+          : "with the AWS profile '%s' of its own user (%s)"
+              .formatted(source.getProfile(), System.getProperty("user.name"));
     }
     return source.getInheritsKeys()
         ? "with the file system's keys"

@@ -90,6 +90,9 @@ class SourceReadProbeTest {
         .clearAccessKey()
         .clearSecretKey();
     assertThatThrownBy(() -> probe(denied)).hasMessageContainingAll("anonymously", "--access-key");
+    source.setProfile("absent");
+    assertThatThrownBy(() -> probe(denied))
+        .hasMessageContainingAll("profile 'absent' of its own user", "--store-keys");
   }
 
   @Test
