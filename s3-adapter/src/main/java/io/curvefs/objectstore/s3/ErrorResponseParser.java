@@ -4,6 +4,7 @@ import java.io.IOException;
 import javax.xml.stream.XMLStreamException;
 import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
+import software.amazon.awssdk.http.SdkHttpResponse;
 import software.amazon.awssdk.services.s3.model.S3Exception;
 
 /** Converts an error response into the exception that the SDK would throw for it. */
@@ -16,6 +17,14 @@ final class ErrorResponseParser {
   static AwsServiceException of(S3HttpResponse response) throws IOException {
     AwsErrorDetails.Builder details =
         AwsErrorDetails.builder().serviceName("S3").errorMessage("HTTP " + response.status());
+    String region = response.header(RegionDetector.HEADER);
+    if (region != null) {
+      details.sdkHttpResponse(
+          SdkHttpResponse.builder()
+              .statusCode(response.status())
+              .putHeader(RegionDetector.HEADER, region)
+              .build());
+    }
     read(response.readRemaining(XML_BYTES_MAX), details);
     return S3Exception.builder()
         .awsErrorDetails(details.build())

@@ -18,6 +18,8 @@ public final class RegionDetector {
     S3Location run(S3Location location) throws IOException;
   }
 
+  static final String HEADER = "x-amz-bucket-region";
+
   /** Precedes the right region in a message. */
   static final String ADVICE = "use --region ";
 
@@ -54,7 +56,7 @@ public final class RegionDetector {
       return Optional.empty();
     }
     return Optional.ofNullable(details.sdkHttpResponse())
-        .flatMap(http -> http.firstMatchingHeader("x-amz-bucket-region"))
+        .flatMap(http -> http.firstMatchingHeader(HEADER))
         .filter(S3Location::isRegion)
         .or(() -> firstGroup(EXPECTED, String.valueOf(details.errorMessage())));
   }
