@@ -195,7 +195,7 @@ final class ExportFileUploader {
       MultipartUpload upload = bucket.createUpload(key, opened.stamp());
       try {
         sendParts(upload);
-        await(upload.complete());
+        upload.complete();
       } finally {
         abort(upload);
       }

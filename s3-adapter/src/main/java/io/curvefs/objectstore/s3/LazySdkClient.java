@@ -92,7 +92,8 @@ final class LazySdkClient {
                 o ->
                     o.retryStrategy(AwsRetryStrategy.doNotRetry()) // S3CallExecutor handles retries
                         .headers(headers)
-                        .addExecutionInterceptor(new DeleteMetricsInterceptor(metrics))
+                        .addExecutionInterceptor(new SdkMetricsInterceptor(metrics))
+                        .addExecutionInterceptor(new SdkResponseInterceptor())
                         .putAdvancedOption(SdkAdvancedClientOption.USER_AGENT_PREFIX, "curvefs"))
             .httpClientBuilder(
                 httpClient()
@@ -103,9 +104,20 @@ final class LazySdkClient {
                     .connectionMaxIdleTime(HttpConnectionPool.IDLE_MAX_AFTER_FAILURE)
                     .socketTimeout(limits.stallTimeout()));
     if (!location.endpoint().isEmpty()) {
-      builder.endpointOverride(URI.create(location.endpoint()));
+      // The host's settings for AWS's own endpoints would make the SDK reject a custom one.
+      builder
+          .endpointOverride(URI.create(location.endpoint()))
+          .fipsEnabled(false)
+          .dualstackEnabled(false);
     }
-    return builder.build();
+    try {
+      return builder.build();
+    } catch (IllegalArgumentException e) { // the SDK parses the profiles even if it needs none
+      throw new IllegalArgumentException(
+          "invalid AWS settings (%s): check ~/.aws/config, ~/.aws/credentials and the AWS_ variables"
+              .formatted(e.getMessage()),
+          e);
+    }
   }
 
   private Apache5HttpClient.Builder httpClient() {

@@ -12,15 +12,11 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Provides the clients for the bucket's current location: our own HTTP client, and the SDK client
- * for operations that only metaservers perform. Thread-safe.
+ * for requests whose CPU time does not matter. Thread-safe.
  */
 final class S3ClientProvider {
 
-  /**
-   * The clients for one location.
-   *
-   * @param sdk used for batch deletes
-   */
+  /** The clients for one location. */
   record EndpointClients(
       S3Location location,
       @Nullable HttpProxy proxy,

@@ -36,6 +36,10 @@ final class S3FailureClassifier {
   private static final Set<String> KEY_CODES =
       Set.of("InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidSecurity");
 
+  /** Error codes that are worth a retry when they follow the status 200. */
+  private static final Set<String> TRANSIENT_CODES =
+      Set.of("InternalError", "SlowDown", "ServiceUnavailable");
+
   private static final String CHECK_KEYS =
       "check --access-key/--secret-key or the AWS credential chain";
 
@@ -380,7 +384,8 @@ final class S3FailureClassifier {
     return (status >= 500 && status != 501)
         || status == 429
         || status == 408
-        || code.equals("RequestTimeout");
+        || code.equals("RequestTimeout")
+        || (status == 200 && TRANSIENT_CODES.contains(code));
   }
 
   private static <T extends Throwable> @Nullable T find(Throwable failure, Class<T> type) {

@@ -219,7 +219,7 @@ final class S3HttpClient {
   }
 
   /**
-   * Sends a HEAD, PUT, POST or DELETE for an object.
+   * Sends a HEAD, PUT or DELETE for an object.
    *
    * @param query URL-encoded, and sorted by parameter name
    * @param headers by lower-case name, without the body's length

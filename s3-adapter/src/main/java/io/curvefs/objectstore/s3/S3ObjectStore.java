@@ -21,7 +21,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.apache.hc.core5.http.HttpStatus;
 import org.jspecify.annotations.Nullable;
+import software.amazon.awssdk.awscore.AwsRequestOverrideConfiguration;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
+import software.amazon.awssdk.services.s3.S3Client;
 
 /** One bucket of an S3 service. Thread-safe. */
 public final class S3ObjectStore implements ObjectStore {
@@ -195,6 +197,21 @@ public final class S3ObjectStore implements ObjectStore {
   /** Runs any other call with retries; see {@link S3CallExecutor#run}. */
   <T> T call(String operation, HttpCall<T> call) throws ObjectStoreException {
     return calls.run(operation, timeLeft -> call.run(clients.current().objects(), timeLeft));
+  }
+
+  /** One attempt of a call through the SDK. Its request must carry the timeout. */
+  interface SdkCall<T> {
+    T run(S3Client sdk, AwsRequestOverrideConfiguration timeout) throws IOException;
+  }
+
+  /** Like {@link #call}, but through the SDK. */
+  <T> T callSdk(String operation, SdkCall<T> call) throws ObjectStoreException {
+    return calls.run(
+        operation,
+        timeLeft ->
+            call.run(
+                clients.current().sdk().get(),
+                AwsRequestOverrideConfiguration.builder().apiCallTimeout(timeLeft).build()));
   }
 
   @Override

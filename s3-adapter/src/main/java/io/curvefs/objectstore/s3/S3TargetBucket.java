@@ -1,12 +1,11 @@
 package io.curvefs.objectstore.s3;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Location;
 import java.io.IOException;
+import java.net.URLConnection;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -18,11 +17,11 @@ import java.util.SortedMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
-import javax.xml.stream.XMLStreamException;
 import org.apache.hc.core5.http.HttpStatus;
-import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
+import software.amazon.awssdk.awscore.AwsRequestOverrideConfiguration;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
-import software.amazon.awssdk.services.s3.model.S3Exception;
+import software.amazon.awssdk.services.s3.model.CompletedPart;
+import software.amazon.awssdk.services.s3.model.HeadObjectResponse;
 
 /**
  * A bucket to which files are exported as plain objects. The store verifies every body against its
@@ -38,9 +37,19 @@ public final class S3TargetBucket implements AutoCloseable {
   private static final String FINGERPRINT = "x-amz-meta-curvefs-file";
   private static final int XML_BYTES_MAX = 1 << 20;
 
+  /** Some stores, such as Ceph RGW, send nothing while they join the parts of an object. */
+  private static final Duration COMPLETION_STALL_TIMEOUT = Duration.ofMinutes(15);
+
+  /** If a gateway gives up sooner, the store answers retries with 500 until it has finished. */
+  private static final Duration COMPLETION_TIMEOUT = Duration.ofMinutes(30);
+
+  private final String bucket;
+  private final Map<String, String> uploadHeaders;
+
   /** Separate from {@link #control}, so that uploads can be aborted after it is closed. */
   private final S3ObjectStore data;
 
+  private final S3ObjectStore completions;
   private final S3ObjectStore control;
   private final Set<MultipartUpload> unfinished = ConcurrentHashMap.newKeySet();
 
@@ -54,33 +63,51 @@ public final class S3TargetBucket implements AutoCloseable {
 
   /** Opens a bucket without any network access. */
   public S3TargetBucket(S3Location location, S3ConnectionLimits limits) {
+    bucket = location.bucket();
+    uploadHeaders = location.options().uploadHeaders();
     data = S3ObjectStore.open(location, limits);
+    completions =
+        S3ObjectStore.open(
+            location,
+            new S3ConnectionLimits(
+                1,
+                limits.concurrentReadsMax(),
+                limits.connectTimeout(),
+                COMPLETION_STALL_TIMEOUT,
+                COMPLETION_TIMEOUT));
     control = S3ObjectStore.open(location, limits);
   }
 
   /** Returns an object's stamp; empty if there is no such object. */
   public Optional<ObjectStamp> head(String key) throws ObjectStoreException {
-    return control.call("checking '" + key + "'", (http, timeLeft) -> head(http, key, timeLeft));
-  }
-
-  private static Optional<ObjectStamp> head(S3HttpClient http, String key, Duration timeLeft)
-      throws IOException {
     try {
+      HeadObjectResponse found =
+          control.callSdk(
+              "checking '" + key + "'",
+              (sdk, timeout) ->
+                  sdk.headObject(r -> r.bucket(bucket).key(key).overrideConfiguration(timeout)));
+      // Unlike metadata(), this ignores case, which some stores change.
+      String fingerprint = found.sdkHttpResponse().firstMatchingHeader(FINGERPRINT).orElse("");
       return Optional.of(
-          http.request("HEAD", key, "", Map.of(), List.of(), timeLeft, S3TargetBucket::stamp));
-    } catch (AwsServiceException e) {
-      if (e.statusCode() == HttpStatus.SC_NOT_FOUND) {
+          new ObjectStamp(Objects.requireNonNullElse(found.contentLength(), -1L), fingerprint));
+    } catch (ObjectStoreException e) {
+      // If s3:ListBucket is limited to a prefix, some stores answer 403 for a missing key.
+      if (hasStatus(e, HttpStatus.SC_NOT_FOUND)
+          || (hasStatus(e, HttpStatus.SC_FORBIDDEN) && !isListed(key))) {
         return Optional.empty();
       }
       throw e;
     }
   }
 
-  private static ObjectStamp stamp(S3HttpResponse response) {
-    String length = Objects.requireNonNullElse(response.header("content-length"), "");
-    return new ObjectStamp(
-        length.matches("\\d{1,18}") ? Long.parseLong(length) : -1,
-        Objects.requireNonNullElse(response.header(FINGERPRINT), ""));
+  /** A key precedes all others that start with it. */
+  private boolean isListed(String key) throws ObjectStoreException {
+    return control.list(key, null, 1).objects().stream().anyMatch(first -> first.key().equals(key));
+  }
+
+  private static boolean hasStatus(ObjectStoreException failure, int status) {
+    return failure.getCause() instanceof AwsServiceException response
+        && response.statusCode() == status;
   }
 
   /** Creates or replaces an object with one request. */
@@ -88,11 +115,22 @@ public final class S3TargetBucket implements AutoCloseable {
     return data.upload(
         "writing '" + key + "'",
         stamp.bytes(),
-        (http, timeLeft) -> putVerified(http, key, "", headersOf(stamp), body, timeLeft));
+        (http, timeLeft) -> putVerified(http, key, "", headersOf(key, stamp), body, timeLeft));
   }
 
-  private static Map<String, String> headersOf(ObjectStamp stamp) {
-    return Map.of("content-type", "application/octet-stream", FINGERPRINT, stamp.fingerprint());
+  /** Returns the headers of the request that creates an object. Parts must not have them. */
+  private Map<String, String> headersOf(String key, ObjectStamp stamp) {
+    Map<String, String> headers = new HashMap<>(uploadHeaders);
+    headers.put("content-type", contentType(key));
+    headers.put(FINGERPRINT, stamp.fingerprint());
+    return headers;
+  }
+
+  private static String contentType(String key) {
+    // Only the extension, because the JDK would cut the key at a '#' like a URL.
+    String extension = key.substring(Math.max(0, key.lastIndexOf('.')));
+    return Objects.requireNonNullElse(
+        URLConnection.guessContentTypeFromName(extension), "application/octet-stream");
   }
 
   /** Sends a body with its checksum, and returns the ETag of the response. */
@@ -128,90 +166,42 @@ public final class S3TargetBucket implements AutoCloseable {
 
   /** Deletes an object, if it exists. */
   public void delete(String key) throws ObjectStoreException {
-    delete("deleting '" + key + "'", key, "");
-  }
-
-  private void delete(String operation, String key, String query) throws ObjectStoreException {
-    control.call(
-        operation,
-        (http, timeLeft) -> {
-          try {
-            http.request(
-                "DELETE", key, query, Map.of(), List.of(), timeLeft, r -> r.readRemaining(1));
-          } catch (AwsServiceException e) {
-            if (e.statusCode() != HttpStatus.SC_NOT_FOUND) {
-              throw e;
-            }
-          }
-          return key;
-        });
+    control.delete(List.of(key));
   }
 
   /** Starts a multipart upload, which the caller must complete or abort. */
   public MultipartUpload createUpload(String key, ObjectStamp stamp) throws ObjectStoreException {
     String id =
-        control.call(
+        control.callSdk(
             "starting the upload of '" + key + "'",
-            (http, timeLeft) ->
-                http.request(
-                    "POST",
-                    key,
-                    "uploads=",
-                    headersOf(stamp),
-                    List.of(),
-                    timeLeft,
-                    response -> element(response, "UploadId")));
+            (sdk, timeout) -> {
+              AwsRequestOverrideConfiguration.Builder settings = timeout.toBuilder();
+              headersOf(key, stamp).forEach(settings::putHeader);
+              String created =
+                  sdk.createMultipartUpload(
+                          r -> r.bucket(bucket).key(key).overrideConfiguration(settings.build()))
+                      .uploadId();
+              if (created == null) {
+                throw new IOException("the response has no UploadId");
+              }
+              return created;
+            });
     MultipartUpload upload = new MultipartUpload(key, stamp, id);
     unfinished.add(upload);
     return upload;
-  }
-
-  /**
-   * Returns the text of an element of the response. A store that sends the status 200 before it has
-   * finished reports a later failure in the body.
-   */
-  @CanIgnoreReturnValue
-  private static String element(S3HttpResponse response, String name) throws IOException {
-    Map<String, String> elements = new HashMap<>();
-    byte[] body = response.readRemaining(XML_BYTES_MAX);
-    try {
-      // Such a store keeps the connection alive with blanks, even before the XML declaration.
-      String xml = new String(body, StandardCharsets.UTF_8).strip();
-      S3XmlParser.walk(xml.getBytes(StandardCharsets.UTF_8), elements::put);
-    } catch (XMLStreamException e) {
-      throw new IOException("the response is not well-formed XML", e);
-    }
-    if (elements.containsKey("Error")) {
-      String code = elements.getOrDefault("Code", "");
-      boolean isTransient =
-          Set.of("InternalError", "SlowDown", "ServiceUnavailable").contains(code);
-      throw S3Exception.builder()
-          .statusCode(isTransient ? HttpStatus.SC_SERVER_ERROR : HttpStatus.SC_BAD_REQUEST)
-          .awsErrorDetails(
-              AwsErrorDetails.builder()
-                  .errorCode(code)
-                  .errorMessage(elements.get("Message"))
-                  .build())
-          .build();
-    }
-    String text = elements.get(name);
-    if (text == null) {
-      throw new IOException("the response has no " + name);
-    }
-    return text.strip();
   }
 
   /** An object that is uploaded in parts, and is invisible until it is complete. */
   public final class MultipartUpload {
     private final String key;
     private final ObjectStamp stamp;
-    private final String query;
-    private final SortedMap<Integer, String> etags = new ConcurrentSkipListMap<>();
+    private final String id;
+    private final SortedMap<Integer, CompletedPart> parts = new ConcurrentSkipListMap<>();
 
     private MultipartUpload(String key, ObjectStamp stamp, String id) {
       this.key = key;
       this.stamp = stamp;
-      this.query = "uploadId=" + BucketUrl.encoded(id, false);
+      this.id = id;
     }
 
     /**
@@ -221,65 +211,61 @@ public final class S3TargetBucket implements AutoCloseable {
      * @param body at least 5 MiB, except in the last part
      */
     public CompletableFuture<Void> putPart(int number, List<ByteBuffer> body) {
-      String partQuery = "partNumber=" + number + "&" + query;
+      String partQuery = "partNumber=" + number + "&uploadId=" + BucketUrl.encoded(id, false);
       return data.upload(
           "writing part " + number + " of '" + key + "'",
           body.stream().mapToLong(ByteBuffer::remaining).sum(),
           (http, timeLeft) -> {
-            etags.put(number, putVerified(http, key, partQuery, Map.of(), body, timeLeft));
+            String etag = putVerified(http, key, partQuery, Map.of(), body, timeLeft);
+            parts.put(number, CompletedPart.builder().partNumber(number).eTag(etag).build());
             return key;
           });
     }
 
     /** Makes the object visible. All parts must have been uploaded. */
-    public CompletableFuture<Void> complete() {
-      StringBuilder xml = new StringBuilder("<CompleteMultipartUpload>");
-      etags.forEach(
-          (number, etag) ->
-              xml.append(
-                  "<Part><PartNumber>%s</PartNumber><ETag>%s</ETag></Part>"
-                      .formatted(number, etag.replace("&", "&amp;").replace("<", "&lt;"))));
-      xml.append("</CompleteMultipartUpload>");
-      ByteBuffer body = ByteBuffer.wrap(xml.toString().getBytes(StandardCharsets.UTF_8));
-      // As an upload, it has the longer timeout that a store may need to join the parts.
-      return data.upload(
-          "completing the upload of '" + key + "'",
-          body.remaining(),
-          (http, timeLeft) -> {
-            sendCompletion(http, body, timeLeft);
-            return unfinished.remove(this);
-          });
-    }
-
-    private void sendCompletion(S3HttpClient http, ByteBuffer body, Duration timeLeft)
-        throws IOException {
+    public void complete() throws ObjectStoreException {
       try {
-        http.request(
-            "POST",
-            key,
-            query,
-            Map.of("content-type", "application/xml"),
-            List.of(body),
-            timeLeft,
-            response -> element(response, "CompleteMultipartUploadResult"));
-      } catch (AwsServiceException e) {
-        if (!"NoSuchUpload".equals(e.awsErrorDetails().errorCode())) {
+        completions.callSdk(
+            "completing the upload of '" + key + "'",
+            (sdk, timeout) ->
+                sdk.completeMultipartUpload(
+                    r ->
+                        r.bucket(bucket)
+                            .key(key)
+                            .uploadId(id)
+                            .multipartUpload(all -> all.parts(parts.values()))
+                            .overrideConfiguration(timeout)));
+      } catch (ObjectStoreException e) {
+        if (!(e.getCause() instanceof AwsServiceException response
+            && S3FailureClassifier.code(response).equals("NoSuchUpload"))) {
           throw e;
         }
         // An earlier attempt may have succeeded and lost its response.
-        if (!head(http, key, timeLeft).equals(Optional.of(stamp))) {
+        if (!head(key).equals(Optional.of(stamp))) {
           throw new ObjectStoreException(
               Kind.REJECTED, "the upload of '" + key + "' was aborted by another client", e);
         }
       }
+      unfinished.remove(this);
     }
 
     /** Discards the parts. Does nothing if the upload is complete. No part may be in flight. */
     public void abort() throws ObjectStoreException {
-      if (unfinished.contains(this)) {
-        delete("aborting the upload of '" + key + "'", key, query);
-        unfinished.remove(this);
+      if (!unfinished.contains(this)) {
+        return;
       }
+      try {
+        control.callSdk(
+            "aborting the upload of '" + key + "'",
+            (sdk, timeout) ->
+                sdk.abortMultipartUpload(
+                    r -> r.bucket(bucket).key(key).uploadId(id).overrideConfiguration(timeout)));
+      } catch (ObjectStoreException e) {
+        if (!hasStatus(e, HttpStatus.SC_NOT_FOUND)) {
+          throw e;
+        }
+      }
+      unfinished.remove(this);
     }
   }
 
@@ -290,12 +276,13 @@ public final class S3TargetBucket implements AutoCloseable {
 
   /** Fails all current and later uploads of objects and parts. They can still be aborted. */
   public void cancelUploads() {
+    completions.close();
     data.close();
   }
 
   @Override
   public void close() {
-    data.close();
+    cancelUploads();
     control.close();
   }
 }

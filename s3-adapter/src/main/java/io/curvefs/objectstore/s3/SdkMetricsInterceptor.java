@@ -6,22 +6,23 @@ import software.amazon.awssdk.core.interceptor.Context;
 import software.amazon.awssdk.core.interceptor.ExecutionAttribute;
 import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
 import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
+import software.amazon.awssdk.core.interceptor.SdkExecutionAttribute;
 
-/** Counts and times each request that the SDK sends. The SDK is used only for batch deletes. */
-final class DeleteMetricsInterceptor implements ExecutionInterceptor {
+/** Counts and times each request that the SDK sends. */
+final class SdkMetricsInterceptor implements ExecutionInterceptor {
   /** The time at which the request was sent. */
   private static final ExecutionAttribute<Long> BEGUN = new ExecutionAttribute<>("curvefs.begun");
 
   private final ObjectStoreMetrics metrics;
 
-  DeleteMetricsInterceptor(ObjectStoreMetrics metrics) {
+  SdkMetricsInterceptor(ObjectStoreMetrics metrics) {
     this.metrics = metrics;
   }
 
   @Override
   public void beforeTransmission(
       Context.BeforeTransmission context, ExecutionAttributes attributes) {
-    metrics.request(Verb.DELETE);
+    metrics.request(verb(attributes));
     attributes.putAttribute(BEGUN, System.nanoTime());
   }
 
@@ -35,10 +36,18 @@ final class DeleteMetricsInterceptor implements ExecutionInterceptor {
     ended(attributes);
   }
 
+  private static Verb verb(ExecutionAttributes attributes) {
+    return switch (attributes.getAttribute(SdkExecutionAttribute.OPERATION_NAME)) {
+      case "DeleteObjects", "AbortMultipartUpload" -> Verb.DELETE;
+      case "HeadObject" -> Verb.HEAD;
+      default -> Verb.PUT;
+    };
+  }
+
   private void ended(ExecutionAttributes attributes) {
     Long begun = attributes.getAttribute(BEGUN);
     if (begun != null) { // it may have failed before anything was sent
-      metrics.ended(Verb.DELETE, System.nanoTime() - begun);
+      metrics.ended(verb(attributes), System.nanoTime() - begun);
     }
   }
 }

@@ -1,0 +1,39 @@
+package io.curvefs.objectstore.s3;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.util.Optional;
+import software.amazon.awssdk.core.exception.SdkClientException;
+import software.amazon.awssdk.core.interceptor.Context;
+import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
+import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
+import software.amazon.awssdk.services.s3.model.CompleteMultipartUploadRequest;
+
+/**
+ * Receives a whole response before the SDK parses it. A store may send the status 200 at once, and
+ * then blanks until it has finished. The SDK would reject blanks before the XML declaration, and
+ * take an empty response for a completed upload.
+ */
+final class SdkResponseInterceptor implements ExecutionInterceptor {
+  private static final int XML_BYTES_MAX = 16 << 20;
+
+  @Override
+  public Optional<InputStream> modifyHttpResponseContent(
+      Context.ModifyHttpResponse context, ExecutionAttributes attributes) {
+    try (InputStream body = context.responseBody().orElseGet(InputStream::nullInputStream)) {
+      String xml = new String(body.readNBytes(XML_BYTES_MAX), UTF_8).strip();
+      if (context.request() instanceof CompleteMultipartUploadRequest
+          && context.httpResponse().isSuccessful()
+          && !xml.contains("CompleteMultipartUploadResult")
+          && !xml.contains("<Error")) {
+        throw new IOException("the response has no result");
+      }
+      return context.responseBody().map(read -> new ByteArrayInputStream(xml.getBytes(UTF_8)));
+    } catch (IOException e) {
+      throw SdkClientException.create("the response is incomplete", e);
+    }
+  }
+}
