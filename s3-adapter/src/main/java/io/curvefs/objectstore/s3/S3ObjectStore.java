@@ -210,8 +210,16 @@ public final class S3ObjectStore implements ObjectStore {
         operation,
         timeLeft ->
             call.run(
-                clients.current().sdk().get(),
-                AwsRequestOverrideConfiguration.builder().apiCallTimeout(timeLeft).build()));
+                sdk(), AwsRequestOverrideConfiguration.builder().apiCallTimeout(timeLeft).build()));
+  }
+
+  private S3Client sdk() throws ObjectStoreException {
+    try {
+      return clients.current().sdk().get();
+    } catch (IllegalArgumentException e) { // like unusable credentials, this fails every request
+      throw new ObjectStoreException(
+          ObjectStoreException.Kind.ACCESS_DENIED, String.valueOf(e.getMessage()), e);
+    }
   }
 
   @Override

@@ -223,7 +223,9 @@ class S3TargetBucketTest {
     System.setProperty("aws.useFipsEndpoint", "true");
     System.setProperty("aws.useDualstackEndpoint", "true");
     try (S3TargetBucket target = open()) {
-      assertThatThrownBy(() -> target.head("missing")).hasMessageContaining("check ~/.aws/config");
+      assertThatThrownBy(() -> target.head("missing"))
+          .isInstanceOf(IOException.class)
+          .hasMessageContaining("check ~/.aws/config");
       Files.writeString(home.resolve("config"), "[default]");
       assertThat(target.head("missing")).isEmpty();
     } finally {
