@@ -173,7 +173,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
         if (!(delete && Files.exists(target.path()))) {
           requireObjects(listing, from);
         }
-        sender.startListing(new ParallelLister(listing, from.prefix(), threads));
+        sender.startListing(
+            new ParallelLister(listing, from.prefix(), threads), new DirectoryMarkers(listing));
         if (!dryRun && !noReadCheck) {
           List<SourceObject> samples = sender.samples().await(() -> report.progressed(Map.of()));
           MountReadCheck.run(client, latest.getFileSystem(), source, target.existing(), samples);

@@ -51,8 +51,8 @@ final class ImportSender {
     this.acceptsArchived = acceptsArchived;
   }
 
-  void startListing(ParallelLister lister) {
-    startDaemon(() -> list(lister));
+  void startListing(ParallelLister lister, DirectoryMarkers markers) {
+    startDaemon(() -> list(lister, markers));
   }
 
   void startSending(TreeJobHandle job) {
@@ -94,9 +94,9 @@ final class ImportSender {
     return failure.get();
   }
 
-  private void list(ParallelLister lister) {
+  private void list(ParallelLister lister, DirectoryMarkers markers) {
     try {
-      lister.run(this::addPage);
+      lister.run(page -> addPage(markers.normalize(page)));
       isListed = true;
       enqueue(ImportPage.newBuilder().setComplete(true).build());
     } catch (IOException | RuntimeException | Error e) {

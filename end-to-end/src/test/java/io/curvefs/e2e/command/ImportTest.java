@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -239,6 +240,29 @@ class ImportTest {
   private static String errorOf(Shell.Result result) {
     assertThat(result.exit()).as("%s", result).isOne();
     return result.err();
+  }
+
+  @Test
+  void the_markers_of_hadoop_and_s3fs_become_directories() {
+    List.of(
+            "_$folder$",
+            "a",
+            "a/_SUCCESS",
+            "a_$folder$",
+            "b_$folder$",
+            "tmp",
+            "tmp/x",
+            "tmp_$folder$")
+        .forEach(name -> bucket.put("set/" + name, ""));
+    bucket.put("set/c", new byte[0], Map.of("content-type", "application/x-directory"));
+
+    assertThat(importWithKeys("--exclude=tmp/").ok().out())
+        .startsWith("imported 1 files (0 B) and 3 directories");
+    assertThat(run("--exclude=tmp/", "--delete").ok().out())
+        .startsWith("imported 0 files (0 B) and 0 directories");
+
+    assertThat(Shell.bash(destination, "ls -dp * */* | LC_ALL=C sort"))
+        .isEqualTo("a/\na/_SUCCESS\nb/\nc/\n");
   }
 
   @Test

@@ -97,7 +97,7 @@ final class ImportBatch {
     }
     NavigableMap<ByteString, ImportEntry> files = byName(entries);
     ImportEntry marker = files.remove(ByteString.EMPTY);
-    if (marker != null && marker.getSize() > 0) {
+    if (marker != null && marker.getSize() > 1) { // s3fs also accepts markers of one byte
       context.skip(marker.getPath(), "the key ends in '/', so only a directory is created for it");
     }
     try {
@@ -213,7 +213,9 @@ final class ImportBatch {
       return;
     }
     if (isDirectory) {
-      context.skip(file, "a directory has the same name");
+      if (entry.getSize() > 0) { // an empty object only marks the directory
+        context.skip(file, "a directory has the same name");
+      }
       return;
     }
     ImportedObject object =

@@ -127,10 +127,13 @@ final class ImportDirectories {
     }
   }
 
-  /** With {@code --delete}, an imported file makes way for a directory. Returns whether it did. */
+  /**
+   * An imported file makes way for a directory with {@code --delete}, or if it is empty and so was
+   * only its marker. Returns whether it did.
+   */
   private boolean removeFile(CopyDirectory parent, String path, Attributes existing)
       throws IOException {
-    if (!context.request.getDelete() || !existing.isRegular()) {
+    if (!existing.isRegular() || (!context.request.getDelete() && existing.length() > 0)) {
       return false;
     }
     Inode file =

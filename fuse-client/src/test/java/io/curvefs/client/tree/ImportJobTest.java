@@ -233,6 +233,21 @@ class ImportJobTest {
   }
 
   @Test
+  void an_empty_object_with_the_name_of_a_directory_is_its_marker() throws IOException {
+    run("was-empty=0");
+    List<List<String>> pages =
+        List.of(
+            List.of("a=0"),
+            List.of("a/b", "byte/=1", "file=0", "was-empty=0"),
+            List.of("was-empty/x"));
+    for (int round = 0; round < 4; round++) {
+      request.setDryRun(round == 0).setDelete(round == 3);
+      assertThat(counts(runPages(pages))).doesNotContainKeys("skipped", "kept");
+    }
+    assertThat(tree()).containsExactly("a/", "a/b", "byte/", "file=0", "was-empty/", "was-empty/x");
+  }
+
+  @Test
   void a_refresh_follows_the_source_keeps_local_changes_and_does_what_its_dry_run_said()
       throws IOException {
     run(

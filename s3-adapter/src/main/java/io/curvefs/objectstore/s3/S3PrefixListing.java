@@ -159,6 +159,28 @@ public final class S3PrefixListing implements PrefixListing, AutoCloseable {
     return page;
   }
 
+  /** Returns an object's content type; empty if it has none, is gone or may not be read. */
+  public String contentType(String key) throws ObjectStoreException {
+    try {
+      return store.call(
+          "checking '" + key + "'",
+          (http, timeLeft) ->
+              http.request(
+                  "HEAD",
+                  key,
+                  "",
+                  Map.of(),
+                  List.of(),
+                  timeLeft,
+                  response -> Objects.requireNonNullElse(response.header("content-type"), "")));
+    } catch (ObjectStoreException e) {
+      if (e.kind() == Kind.UNREACHABLE || e.kind() == Kind.OVERLOADED) {
+        throw e;
+      }
+      return "";
+    }
+  }
+
   @Override
   public void close() {
     store.close();

@@ -67,7 +67,7 @@ public final class MemoryBucket {
     return put(key, bytes, Map.of());
   }
 
-  MemoryObject put(String key, byte[] bytes, Map<String, String> metadata) {
+  public MemoryObject put(String key, byte[] bytes, Map<String, String> metadata) {
     return store(key, bytes, etagOf(bytes), MemoryObject.STANDARD, metadata);
   }
 
