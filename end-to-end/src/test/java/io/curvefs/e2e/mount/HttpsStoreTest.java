@@ -132,11 +132,13 @@ class HttpsStoreTest {
   }
 
   @Test
-  @Tag("extended") // the handshake is retried for mount_wait
+  @Tag("extended")
   void a_mount_refuses_a_certificate_from_another_ca() throws IOException {
     Mount mount = cluster.unmounted(FILE_SYSTEM);
-    assertThat(tryMount(mount, "other-ca.pem", 15).oneLineError())
-        .contains("no secure connection", "certification path", "AWS_CA_BUNDLE");
+    assertThat(tryMount(mount, "other-ca.pem", 120).oneLineError())
+        .contains("no secure connection", "certification path", "AWS_CA_BUNDLE", "other-ca.pem");
+    assertThat(tryMount(mount, "ca.key", 120).oneLineError())
+        .contains("ca.key is not a file of PEM");
     assertThat(mount.isMounted()).isFalse();
   }
 }

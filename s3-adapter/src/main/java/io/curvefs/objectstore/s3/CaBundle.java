@@ -3,14 +3,11 @@ package io.curvefs.objectstore.s3;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.netty.handler.ssl.SslContext;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.Certificate;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -35,6 +32,16 @@ final class CaBundle {
   static final String PROPERTY = "curvefs.s3.ca_bundle";
 
   static final CaBundle OF_PROCESS = new CaBundle(System.getenv(), Path.of(DEFAULT_FILE));
+
+  /** The file cannot be used, so retrying a request is pointless. */
+  static final class UnusableException extends SSLException {
+    private UnusableException(Path file, String problem, Exception cause) {
+      super(
+          "the CA bundle %s %s; correct it, or name another file in $%s"
+              .formatted(file, problem, VARIABLE),
+          cause);
+    }
+  }
 
   private final String named;
   private final Path defaultFile;
@@ -92,6 +99,13 @@ final class CaBundle {
     return Path.of(System.getProperty(PROPERTY, named.isEmpty() ? defaultFile.toString() : named));
   }
 
+  /** Tells a user where the certificate of a private CA belongs. */
+  synchronized String advice() {
+    return loaded == null
+        ? "a private CA goes in %s or $%s".formatted(DEFAULT_FILE, VARIABLE)
+        : "the CA bundle in use is %s, and $%s selects another".formatted(file(), VARIABLE);
+  }
+
   private synchronized @Nullable TrustManagerFactory trust() throws SSLException {
     Path file = file();
     if (loaded == null && (!named.isEmpty() || Files.exists(file))) {
@@ -99,23 +113,18 @@ final class CaBundle {
         loaded = load(file);
         nativeContext = null; // it may have been created before the file existed
       } catch (IOException e) {
-        throw new SSLException("the CA bundle " + file + " is missing or unreadable", e);
+        throw new UnusableException(
+            file, Files.isDirectory(file) ? "is a directory" : "is missing or unreadable", e);
       } catch (GeneralSecurityException e) {
-        throw new SSLException(
-            "the CA bundle " + file + " is not a file of PEM certificates: " + e.getMessage(), e);
+        throw new UnusableException(
+            file, "is not a file of PEM certificates: " + e.getMessage(), e);
       }
     }
     return loaded;
   }
 
   private static TrustManagerFactory load(Path file) throws IOException, GeneralSecurityException {
-    List<Certificate> certificates = new ArrayList<>();
-    try (InputStream in = Files.newInputStream(file)) {
-      certificates.addAll(CertificateFactory.getInstance("X.509").generateCertificates(in));
-    }
-    if (certificates.isEmpty()) {
-      throw new CertificateException("it has none");
-    }
+    List<Certificate> certificates = new ArrayList<>(CaFileParser.read(file));
     for (TrustManager manager : managersOf(null).getTrustManagers()) {
       if (manager instanceof X509TrustManager x509) {
         certificates.addAll(List.of(x509.getAcceptedIssuers()));

@@ -65,13 +65,15 @@ final class S3CallExecutor {
   }
 
   /**
-   * Runs a blocking call.
+   * Runs a blocking call. Unlike a read or a put, it does not wait for a trusted certificate.
    *
    * @param operation describes the operation for messages, such as {@code reading 'key'}
    * @param call run once per attempt
    */
   <T> T run(String operation, CallAttempt<T> call) throws ObjectStoreException {
-    return run(operation, call, newRetryPolicy(limits.totalTimeout()));
+    S3RetryPolicy retryPolicy = newRetryPolicy(limits.totalTimeout());
+    retryPolicy.failOnUnknownIssuer();
+    return run(operation, call, retryPolicy);
   }
 
   private <T> T run(String operation, CallAttempt<T> call, S3RetryPolicy retryPolicy)
@@ -85,6 +87,11 @@ final class S3CallExecutor {
       try {
         return call.run(retryPolicy.timeLeft());
       } catch (IOException | SdkException | IllegalStateException | RejectedExecutionException e) {
+        failure = explained(operation, e);
+      } catch (IllegalArgumentException e) {
+        if (!(e.getCause() instanceof CaBundle.UnusableException)) { // from creating the SDK client
+          throw e;
+        }
         failure = explained(operation, e);
       } finally {
         watch.attemptFinished(failure);

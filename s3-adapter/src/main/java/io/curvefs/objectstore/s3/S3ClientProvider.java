@@ -69,6 +69,10 @@ final class S3ClientProvider {
     all.add(current);
   }
 
+  CaBundle trusted() {
+    return trusted;
+  }
+
   /** Returns the clients to use for the next request. */
   EndpointClients current() {
     S3Location wanted = locationSupplier.get();

@@ -9,6 +9,10 @@ import java.net.NoRouteToHostException;
 import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
 import java.nio.channels.ClosedByInterruptException;
+import java.security.cert.CertPathBuilderException;
+import java.security.cert.CertPathValidatorException;
+import java.security.cert.CertPathValidatorException.BasicReason;
+import java.security.cert.PKIXReason;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -141,6 +145,15 @@ final class S3FailureClassifier {
         || (response.statusCode() == 403 && !code(response).equals(ARCHIVED_CODE));
   }
 
+  /** Whether no trusted CA has signed the server's certificate. A wrong clock does not count. */
+  static boolean isUnknownIssuer(ObjectStoreException failure) {
+    CertPathValidatorException invalid = find(failure, CertPathValidatorException.class);
+    return invalid == null
+        ? find(failure, CertPathBuilderException.class) != null
+        : invalid.getReason() == PKIXReason.NO_TRUST_ANCHOR
+            || invalid.getReason() == BasicReason.INVALID_SIGNATURE;
+  }
+
   /** Whether a body arrived completely but was wrong. */
   static boolean isCompleteDamage(ObjectStoreException failure) {
     DamagedBodyException damage = find(failure, DamagedBodyException.class);
@@ -258,13 +271,16 @@ final class S3FailureClassifier {
         || find(cause, ClosedByInterruptException.class) != null) {
       return ObjectStoreException.interrupted(operation, cause);
     }
+    CaBundle.UnusableException bundle = find(cause, CaBundle.UnusableException.class);
+    if (bundle != null) {
+      return new ObjectStoreException(Kind.REJECTED, String.valueOf(bundle.getMessage()), cause);
+    }
     SSLException tls = find(cause, SSLException.class);
     if (tls != null) {
       return new ObjectStoreException(
           Kind.UNREACHABLE,
-          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate; a private CA goes in %s or $%s"
-              .formatted(
-                  describeEndpoint(), tls.getMessage(), CaBundle.DEFAULT_FILE, CaBundle.VARIABLE),
+          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate; %s"
+              .formatted(describeEndpoint(), tls.getMessage(), clients.trusted().advice()),
           cause);
     }
     if (find(cause, UnknownHostException.class) != null) {

@@ -41,6 +41,7 @@ final class S3RetryPolicy {
   private long failingSinceNanos;
 
   private boolean retriesRejections;
+  private boolean failsOnUnknownIssuer;
   private int failures;
   private int damagedBodies;
   private @Nullable ObjectStoreException last;
@@ -73,6 +74,11 @@ final class S3RetryPolicy {
     retriesRejections = true;
   }
 
+  /** Ends the call if no trusted CA has signed the server's certificate. */
+  void failOnUnknownIssuer() {
+    failsOnUnknownIssuer = true;
+  }
+
   /** Records that the attempt that just failed had been transferring data for a long time. */
   void recordProgress() {
     failingSinceNanos = nanoClock.getAsLong();
@@ -92,6 +98,9 @@ final class S3RetryPolicy {
    * @throws ObjectStoreException the most informative failure, if the call must not be retried
    */
   long backoffAfter(ObjectStoreException failure) throws ObjectStoreException {
+    if (failsOnUnknownIssuer && S3FailureClassifier.isUnknownIssuer(failure)) {
+      throw failure;
+    }
     ObjectStoreException before = last;
     // An earlier failure is more informative than a timeout.
     ObjectStoreException reported =

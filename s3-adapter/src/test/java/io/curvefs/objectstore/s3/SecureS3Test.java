@@ -13,6 +13,7 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import io.curvefs.objectstore.testing.TlsProxy;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
@@ -20,8 +21,10 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
+import java.security.cert.Certificate;
 import java.time.Duration;
 import java.util.Base64;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
@@ -44,6 +47,7 @@ class SecureS3Test {
   private EmbeddedS3Server server;
   private TlsProxy front;
   private String certificate;
+  private byte[] der;
 
   /** Independent of the CA bundle that this host may have. */
   private CaBundle noBundle;
@@ -55,6 +59,7 @@ class SecureS3Test {
     server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
     noBundle = new CaBundle(Map.of(), directory.resolve("absent"));
     KeyStore keys = keys(directory.resolve("keys"));
+    der = keys.getCertificate("s3").getEncoded();
     certificate =
         "-----BEGIN CERTIFICATE-----\n"
             + Base64.getMimeEncoder().encodeToString(keys.getCertificate("s3").getEncoded())
@@ -162,6 +167,80 @@ class SecureS3Test {
       try (S3ObjectStore store = open("localhost", trusted, S3ConnectionLimits.DEFAULTS)) {
         BucketProbe.check(store, "ca/");
         assertThat(store.list("ca/", null, 1).objects()).isEmpty();
+      }
+    }
+  }
+
+  /** Returns the certificate, followed by OpenSSL's trust settings. */
+  private String withTrust(String hex) {
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    bytes.writeBytes(der);
+    bytes.writeBytes(HexFormat.of().parseHex(hex));
+    return pem("TRUSTED CERTIFICATE", bytes.toByteArray());
+  }
+
+  private static String pem(String label, byte[] bytes) {
+    return "-----BEGIN %s-----\n%s\n-----END %s-----\n"
+        .formatted(label, Base64.getMimeEncoder().encodeToString(bytes), label);
+  }
+
+  @Test
+  void the_ca_files_of_curl_serve_both_engines_and_the_sdk(@TempDir Path directory)
+      throws Exception {
+    byte[] other = {0x30, 3, 2, 1, 0};
+    Path file = Files.write(directory.resolve("ca.pem"), der);
+    List<Certificate> expected = CaFileParser.read(file);
+    List<String> forms =
+        List.of(
+            "\uFEFF" + certificate,
+            "0 s:CN = Zürich\n-----\n" + certificate + "\n# the end\n",
+            certificate.replaceAll("\r?\n", " \r\n"),
+            certificate.strip(),
+            pem("PRIVATE KEY", other) + certificate + pem("X509 CRL", other),
+            pem("CERTIFICATE", other) + certificate,
+            pem("X509 CERTIFICATE", der),
+            withTrust(""),
+            withTrust("300c300a06082b06010505070301"));
+    for (String form : forms) {
+      assertThat(CaFileParser.read(Files.writeString(file, form))).as(form).isEqualTo(expected);
+    }
+
+    CaBundle all = new CaBundle(Map.of(), Files.writeString(file, String.join("", forms)));
+    for (String engine : List.of("boringssl", "jdk")) {
+      System.setProperty(TlsProvider.PROPERTY, engine);
+      try (S3ObjectStore store = open("localhost", all, S3ConnectionLimits.DEFAULTS)) {
+        BucketProbe.check(store, "forms/");
+      } finally {
+        System.clearProperty(TlsProvider.PROPERTY);
+      }
+    }
+  }
+
+  @Test
+  void a_bad_ca_file_is_named_without_a_retry(@TempDir Path directory) throws Exception {
+    Map<String, String> problems =
+        Map.of(
+            "",
+            "has no line",
+            certificate.replaceAll("(?m)^", "# "),
+            "has no line",
+            "\n" + certificate.substring(0, 200),
+            "line 2 is incomplete",
+            withTrust("300ca00a06082b06010505070301"),
+            "not trusted for servers",
+            withTrust("300c300a06082b06010505070304"),
+            "not trusted for servers",
+            pem("CERTIFICATE", keys(directory.resolve("other")).getCertificate("s3").getEncoded()),
+            "no secure connection");
+    for (Map.Entry<String, String> problem : problems.entrySet()) {
+      Path file = Files.writeString(directory.resolve("ca.pem"), problem.getKey());
+      try (S3ObjectStore store =
+          open("localhost", new CaBundle(Map.of(), file), S3ConnectionLimits.DEFAULTS)) {
+        assertThatThrownBy(() -> store.list("", null, 1))
+            .hasMessageContainingAll(file.toString(), problem.getValue());
+        assertThatThrownBy(() -> store.delete(List.of("a", "b")))
+            .hasMessageContainingAll(file.toString(), problem.getValue());
+        assertThat(store.metrics().snapshot().retries()).isZero();
       }
     }
   }
