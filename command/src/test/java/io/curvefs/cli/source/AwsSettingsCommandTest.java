@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import io.curvefs.cli.fs.BucketResolver;
 import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Credentials;
@@ -106,13 +107,17 @@ class AwsSettingsCommandTest extends InspectionFixture {
   }
 
   @Test
-  void fs_create_detects_the_region_and_stores_keys_only_on_request() {
+  void fs_create_detects_the_region_and_stores_keys_only_on_request() throws IOException {
     assertThat(curvefs("fs", "create", "lab", "--bucket", "datasets", "--profile", "lab").err())
         .contains("add --store-keys");
     Said created =
         curvefs("fs", "create", "lab", "--bucket", "datasets", "--profile", "lab", "--store-keys");
     assertThat(created.out()).as(created.err()).contains(s3.endpoint());
-    assertThat(curvefs("fs", "info", "lab", "--json").out()).contains("eu-west-1");
+    try (MetaClient meta = cluster.connect("lab")) {
+      assertThat(S3Location.of(meta.fileSystem().getObjectStore()))
+          .extracting(S3Location::region, S3Location::credentials)
+          .containsExactly("eu-west-1", KEYS);
+    }
   }
 
   @Test

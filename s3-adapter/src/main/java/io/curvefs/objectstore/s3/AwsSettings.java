@@ -108,6 +108,9 @@ public final class AwsSettings {
       }
       return S3Credentials.of(found.accessKeyId(), found.secretAccessKey());
     } catch (SdkException e) {
+      if (e.getCause() instanceof AwsProfileException explained) {
+        throw explained;
+      }
       throw new IllegalArgumentException(
           "--store-keys found no AWS credentials: name a profile with --profile, or pass --access-key",
           e);

@@ -10,6 +10,7 @@ import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider;
+import software.amazon.awssdk.core.exception.SdkClientException;
 import software.amazon.awssdk.profiles.ProfileFileSupplier;
 import software.amazon.awssdk.utils.IoUtils;
 
@@ -38,6 +39,14 @@ final class CurrentCredentialsProvider implements AwsCredentialsProvider, AutoCl
     if (wanted instanceof S3Credentials.Anonymous) {
       return AnonymousCredentialsProvider.create().resolveCredentials();
     }
+    try {
+      return lookUp(wanted);
+    } catch (AwsProfileException e) { // callers take other exceptions than the SDK's for bugs
+      throw SdkClientException.create(e.getMessage(), e);
+    }
+  }
+
+  private AwsCredentials lookUp(S3Credentials wanted) {
     Lookup lookup = lookups.computeIfAbsent(wanted, CurrentCredentialsProvider::open);
     try {
       return lookup.provider.resolveCredentials();

@@ -21,6 +21,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import software.amazon.awssdk.core.exception.SdkClientException;
 
 /** Settings, credentials and regions, against mocks on loopback. */
 @Timeout(180)
@@ -200,7 +201,7 @@ class AwsSettingsTest {
           new CurrentCredentialsProvider(S3Credentials::defaultChain)) {
         try {
           System.out.println(provider.resolveCredentials().accessKeyId());
-        } catch (AwsProfileException e) {
+        } catch (SdkClientException e) {
           System.out.println(e.getMessage());
         }
         Files.writeString(
