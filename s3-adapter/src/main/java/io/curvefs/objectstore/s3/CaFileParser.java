@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reads a CA file as OpenSSL does: text, keys and CRLs between the certificates are ignored. Also
- * reads DER and PKCS #7. The JDK's own parser rejects a file that has anything but certificates.
+ * reads DER and PKCS #7. The JDK's own parser rejects a file that has other PEM blocks.
  */
 final class CaFileParser {
   private static final Logger log = LoggerFactory.getLogger(CaFileParser.class);
@@ -32,8 +32,8 @@ final class CaFileParser {
   /** Concatenated files leave byte order marks, or the end of a block, before the next block. */
   private static final Pattern BEGIN =
       Pattern.compile(
-          "(?:^|(?<=[\r\n]|[A-Z0-9]-----))[\\uFEFF \t]*+"
-              + "-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE|PKCS7)-----[ \t]*+[\r\n]");
+          "(?:^|(?<=[\r\n]|[A-Z0-9]-----))[\\uFEFF ]*+"
+              + "-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE|PKCS7)----- *+[\r\n]");
 
   // The DER tags of the two lists of purposes that follow a TRUSTED CERTIFICATE.
   private static final byte TRUSTED_FOR = 0x30;
@@ -53,7 +53,8 @@ final class CaFileParser {
     try (InputStream in = Files.newInputStream(file)) {
       bytes = in.readNBytes(BYTES_MAX);
     }
-    String text = new String(bytes, StandardCharsets.UTF_8);
+    // Text that was copied from a web page may have no-break spaces.
+    String text = new String(bytes, StandardCharsets.UTF_8).replaceAll("\\h", " ");
     List<Certificate> certificates = new ArrayList<>();
     String problem = "it has no line -----BEGIN CERTIFICATE----- in ASCII or UTF-8";
     Matcher begin = BEGIN.matcher(text);

@@ -194,7 +194,7 @@ class SecureS3Test {
         List.of(
             "\uFEFF" + certificate,
             "0 s:CN = Zürich\n-----\n" + certificate + "\n# the end\n",
-            certificate.replaceAll("\r?\n", " \r\n"),
+            certificate.replaceAll("\r?\n", " \t\u00A0\r\n"),
             certificate.strip(),
             pem("PRIVATE KEY", other) + certificate + pem("X509 CRL", other),
             pem("CERTIFICATE", other) + certificate,
