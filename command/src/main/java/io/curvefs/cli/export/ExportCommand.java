@@ -125,6 +125,7 @@ public final class ExportCommand implements Callable<Integer> {
             locations,
             resolver.namedEndpoint(),
             (service, usesSettings) -> resolveAt(resolver, locations, target, service));
+    resolver.settings().hideMalformedFiles();
     ExportReport report = new ExportReport(target, dryRun, json);
     try (TreeExporter exporter =
         new TreeExporter(

@@ -103,6 +103,27 @@ class ExportTest {
   }
 
   @Test
+  void given_keys_work_despite_a_malformed_aws_config(@TempDir Path home) throws IOException {
+    Path config = Files.writeString(home.resolve("config"), "[broken");
+    Shell.bash(mount.root(), "mkdir parts; truncate -s 40M parts/big");
+
+    Shell.run(
+            line(
+                    "env",
+                    "AWS_CONFIG_FILE=" + config,
+                    Checkout.HOME.resolve("bin/curvefs"),
+                    "export",
+                    mount.path("parts"),
+                    "s3://models/",
+                    "--endpoint",
+                    s3.endpoint())
+                .toArray())
+        .ok();
+
+    assertThat(bucket.keys()).containsExactly("big");
+  }
+
+  @Test
   void a_bucket_that_demands_headers_gets_them() {
     Shell.bash(
         mount.root(), "mkdir -p strict/empty; cd strict; truncate -s 9M big; echo x > small");

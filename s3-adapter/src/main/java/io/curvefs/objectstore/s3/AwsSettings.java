@@ -11,6 +11,7 @@ import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.profiles.Profile;
 import software.amazon.awssdk.profiles.ProfileFile;
 import software.amazon.awssdk.profiles.ProfileFileLocation;
+import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
 
 /**
  * The endpoint, region and profile that the {@code aws} command would use. As in the SDK, system
@@ -55,6 +56,18 @@ public final class AwsSettings {
       throw new AwsProfileException(
           "there is no AWS profile '%s' in %s: create it with 'aws configure', or name another with --profile or AWS_PROFILE"
               .formatted(profileName(), paths));
+    }
+  }
+
+  /**
+   * Hides malformed files from the SDK for the rest of the process, because it cannot create a
+   * client with them. Only for a command that has already reached its bucket without these files.
+   */
+  public void hideMalformedFiles() {
+    if (readFailure != null) {
+      System.setProperty(ProfileFileSystemSetting.AWS_CONFIG_FILE.property(), "/dev/null");
+      System.setProperty(
+          ProfileFileSystemSetting.AWS_SHARED_CREDENTIALS_FILE.property(), "/dev/null");
     }
   }
 
