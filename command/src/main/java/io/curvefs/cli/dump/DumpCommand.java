@@ -21,7 +21,6 @@ import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -172,26 +171,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       throw new IOException("file system '" + name + "' was deleted during the dump");
     }
     requireComplete(fileSystem);
-    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
-    ObjectStoreConfig store = fileSystem.getObjectStore();
-    return new DumpHeader(
-        name,
-        fileSystem.getUuid(),
-        snapshotHeader.getClusterUuid(),
-        snapshotHeader.getTime(),
-        fileSystem.hasVolumeStorage()
-            ? null
-            : new DumpHeader.DumpedBucket(
-                parked == null ? store.getBucket() : parked.bucket(),
-                store.getEndpoint(),
-                store.getRegion(),
-                store.getVirtualHost(),
-                store.getOptions()),
-        fileSystem.getTrashSeconds(),
-        fileSystem.getSmallWrites().getEnabled(),
-        rows.nextSession(),
-        parked == null ? null : parked.token(),
-        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());
+    return DumpHeader.of(
+        fileSystem, snapshotHeader.getClusterUuid(), snapshotHeader.getTime(), rows.nextSession());
   }
 
   private void printSummary(DumpSummary dumped, PrintStream report) {

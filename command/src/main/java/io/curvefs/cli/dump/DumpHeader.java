@@ -1,6 +1,9 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +35,34 @@ public record DumpHeader(
 
   public DumpHeader {
     sources = List.copyOf(sources);
+  }
+
+  static DumpHeader of(FileSystem fileSystem, String cluster, Timestamp time, int nextSession) {
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    return new DumpHeader(
+        fileSystem.getName(),
+        fileSystem.getUuid(),
+        cluster,
+        time,
+        fileSystem.hasVolumeStorage()
+            ? null
+            : new DumpedBucket(
+                parked == null ? store.getBucket() : parked.bucket(),
+                store.getEndpoint(),
+                store.getRegion(),
+                store.getVirtualHost(),
+                store.getOptions()),
+        fileSystem.getTrashSeconds(),
+        fileSystem.getSmallWrites().getEnabled(),
+        nextSession,
+        parked == null ? null : parked.token(),
+        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());
+  }
+
+  /** Returns the sources whose keys must be given again after a load into this bucket. */
+  List<DumpedSource> sourcesWithoutKeys(ObjectStoreConfig store) {
+    return sources.stream().filter(source -> source.needsKeys(store)).toList();
   }
 
   /** Returns the earliest version that can hold the dump, so that older releases can load it. */

@@ -70,7 +70,7 @@ final class SliceIdReuseGuard {
             .setIdMin(idMin)
             .setInlineBlocks(true)
             .setSession(
-                Session.newBuilder().setMountPoint(LoadDumpCommand.SESSION).setBucketOptions(true));
+                Session.newBuilder().setMountPoint(DumpLoader.SESSION).setBucketOptions(true));
     int id =
         client
             .callCoordinator(

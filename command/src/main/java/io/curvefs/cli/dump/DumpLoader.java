@@ -1,0 +1,197 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.cli.source.SourceRegistryClient;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import java.io.IOException;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The steps that {@code load} and {@code recover} share. They create a file system that does not
+ * own its objects yet ({@link UnownedBucketMarker}), so a failure cannot delete any of them.
+ *
+ * @param command opens the session
+ * @param name the name of the new file system
+ */
+record DumpLoader(MetaServerRequestCommand command, AdminClient client, String name) {
+  /** The name under which the load's session appears in the list of mounts. */
+  static final String SESSION = "curvefs load";
+
+  static final int INCOMPLETE_FILES_LISTED_MAX = 1000;
+
+  /** A file system in this cluster that has the dump's UUID and does not own its objects. */
+  record DetachedFileSystem(FileSystem fileSystem, UnownedBucketMarker bucket) {}
+
+  /**
+   * Finds a detached file system with the dump's UUID: the remains of an earlier load, one that is
+   * being deleted, or the released original.
+   *
+   * @param release see {@link DumpHeader#release}
+   * @throws IOException if another file system conflicts with the load
+   */
+  @Nullable DetachedFileSystem findLeftover(String uuid, @Nullable String release)
+      throws IOException {
+    DetachedFileSystem left = null;
+    for (FileSystemStatus status : client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT)) {
+      FileSystem other = status.getFileSystem();
+      UnownedBucketMarker parked = UnownedBucketMarker.of(other);
+      boolean hasName = other.getName().equals(name);
+      if (!other.getUuid().equals(uuid)) {
+        if (hasName) {
+          throw new IOException("file system '" + name + "' already exists: choose another name");
+        }
+      } else if (parked == null) {
+        throw new IOException(
+            isBeingDeleted(other)
+                ? ("file system '%s' is being deleted with its objects: wait until that is done,"
+                        + " then load from a copy of the bucket with --copy")
+                    .formatted(other.getName())
+                : ("file system '%s' in this cluster owns these objects: use it, or replace it"
+                        + " after 'curvefs fs delete %s --keep-objects'")
+                    .formatted(other.getName(), other.getName()));
+      } else if (parked.reason() == UnownedBucketMarker.Reason.LOADING || isBeingDeleted(other)) {
+        left = new DetachedFileSystem(other, parked);
+      } else if (hasName && parked.token().equals(release)) {
+        // includes its access keys
+        left =
+            new DetachedFileSystem(
+                client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem(), parked);
+      } else {
+        throw new IOException(
+            ("file system '%s' in this cluster has released these objects: load its last dump"
+                    + " under that name, or first run 'curvefs fs delete %s', which keeps them")
+                .formatted(other.getName(), other.getName()));
+      }
+    }
+    return left;
+  }
+
+  static boolean isBeingDeleted(FileSystem fileSystem) {
+    return fileSystem.getState() == FileSystem.State.DELETING;
+  }
+
+  /**
+   * Checks the bucket for the dump's objects, and returns the first paths of files with missing
+   * objects.
+   */
+  static List<String> findIncompleteFiles(
+      DumpFile dump, ObjectStore objects, ObjectStoreConfig store, boolean allowMissing)
+      throws IOException {
+    String uuid = dump.header().uuid();
+    String marker = ObjectKeys.marker(uuid);
+    if (objects.list(marker, null, 1).objects().isEmpty()) {
+      throw new IOException(
+          "bucket %s has no objects of file system '%s' (%s): specify the bucket that has them"
+              .formatted(store.getBucket(), dump.header().name(), marker));
+    }
+    DumpObjectReferences needed = dump.objects();
+    try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("find", needed.count())) {
+      needed.findIn(objects, uuid, found -> bar.show(found, "objects"));
+    }
+    if (needed.missing() == 0) {
+      return List.of();
+    }
+    Set<String> incompleteFiles = new LinkedHashSet<>();
+    dump.read(
+        entry -> {
+          if (incompleteFiles.size() < INCOMPLETE_FILES_LISTED_MAX
+              && entry instanceof DumpEntry.ExtentsEntry extents
+              && needed.lacks(extents)) {
+            incompleteFiles.add(FileNameCodec.of(entry.path()));
+          }
+        },
+        lines -> {});
+    if (!allowMissing) {
+      throw new IOException(
+          ("bucket %s is missing %d of %d objects, the first in %s: restore them, use"
+                  + " newer metadata, or pass --allow-missing; adding --dry-run lists the affected files")
+              .formatted(
+                  store.getBucket(),
+                  needed.missing(),
+                  needed.count(),
+                  incompleteFiles.iterator().next()));
+    }
+    return List.copyOf(incompleteFiles);
+  }
+
+  /** Deletes what {@link #findLeftover} found, and keeps its objects. */
+  void discard(DetachedFileSystem left, boolean quiet) throws IOException {
+    if (!quiet) {
+      System.out.println(
+          "waiting until the remains of '" + left.fileSystem.getName() + "' are deleted");
+    }
+    new ObjectOwnershipClient(client, left.fileSystem.getName())
+        .discard(left.bucket, left.fileSystem);
+  }
+
+  /** Creates the file system and all of its files. */
+  DetachedFileSystem createAndLoad(DumpFile dump, ObjectStoreConfig store, String cacheCluster)
+      throws IOException {
+    UnownedBucketMarker parked =
+        new ObjectOwnershipClient(client, name)
+            .create(
+                CreateFsRequest.newBuilder()
+                    .setUuid(dump.header().uuid())
+                    .setObjectStore(store)
+                    .setCacheCluster(cacheCluster)
+                    .setSliceSecondsMin(SliceIdReuseGuard.sliceSecondsMin(dump.objects()))
+                    .setSmallWrites(dump.header().smallWrites())
+                    .setTrashSeconds(dump.header().trashSeconds()));
+    // also closed on Ctrl-C, so the next load need not wait for it to expire
+    try (ShutdownCloser session = new ShutdownCloser()) {
+      MetaClient meta = session.add(command.connect(name, SESSION));
+      FileSystem made = meta.fileSystem();
+      if (!parked.equals(UnownedBucketMarker.of(made))) {
+        throw new IOException("another load ran at the same time");
+      }
+      SliceIdReuseGuard.require(client, made, dump.objects());
+      for (DumpedSource source : dump.header().sources()) {
+        SourceRegistryClient.put(client, name, source.toSource());
+      }
+      try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().lines())) {
+        DumpTreeImporter.load(dump, meta, lines -> bar.show(lines, "lines"));
+      }
+      requireInodes(dump.totals().inodes());
+      return new DetachedFileSystem(made, parked);
+    } catch (IOException e) {
+      throw new IOException(
+          ("%s; '%s' is not loaded and no object was changed: load it again, or run"
+                  + " 'curvefs fs delete %s'")
+              .formatted(e.getMessage(), name, name),
+          e);
+    }
+  }
+
+  private void requireInodes(long wanted) throws IOException {
+    ReadRequest.Builder usage = ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
+    long found =
+        client
+            .readAll(client.route(name, CommandTimeouts.SHORT_TIMEOUT), usage, CommandTimeouts.LONG)
+            .values()
+            .stream()
+            .mapToLong(ReadReply::getUsedInodes)
+            .sum();
+    if (found != wanted) {
+      throw new IOException("it has %d inodes, but the dump has %d".formatted(found, wanted));
+    }
+  }
+}

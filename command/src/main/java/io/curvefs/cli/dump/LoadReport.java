@@ -1,0 +1,49 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.inspect.SourceCommandLines;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.client.text.TerminalEscaper;
+import java.util.List;
+
+/** What {@code load} and {@code recover} report about the new file system. */
+record LoadReport(
+    String name, DumpFile dump, List<String> incompleteFiles, List<DumpedSource> withoutKeys) {
+  JsonObject addTo(JsonObject report) {
+    return report
+        .with("objects", dump.objects().count())
+        .with("missing_objects", dump.objects().missing())
+        .with("incomplete_files", incompleteFiles)
+        .with(
+            "sources_without_keys",
+            withoutKeys.stream()
+                .map(
+                    source ->
+                        new JsonObject()
+                            .with("url", source.url())
+                            .with("endpoint", source.bucket().endpoint()))
+                .toList());
+  }
+
+  void print(String verb) {
+    DumpObjectReferences objects = dump.objects();
+    System.out.printf(
+        "%s '%s': %s, in %d objects%n",
+        verb, name, DumpCommand.text(dump.totals()), objects.count());
+    if (!incompleteFiles.isEmpty()) {
+      System.out.printf(
+          "%d objects are missing; these files cannot be read completely%s:%n",
+          objects.missing(),
+          incompleteFiles.size() < DumpLoader.INCOMPLETE_FILES_LISTED_MAX
+              ? ""
+              : ", and perhaps more");
+      incompleteFiles.forEach(path -> System.out.println("  " + TerminalEscaper.escape(path)));
+    }
+    if (!withoutKeys.isEmpty()) {
+      System.out.println(
+          "the keys of import sources were not saved; before reading imported files, set"
+              + " CURVEFS_SECRET_KEY and run:");
+      withoutKeys.forEach(
+          source -> System.out.println("  " + SourceCommandLines.setKeys(name, source.toSource())));
+    }
+  }
+}
