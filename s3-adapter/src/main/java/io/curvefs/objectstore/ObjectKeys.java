@@ -12,6 +12,7 @@ import java.util.regex.Pattern;
  * &lt;uuid&gt;/curvefs.json                                           marker: this prefix is a CurveFS file system
  * &lt;uuid&gt;/data/&lt;2 hex&gt;/&lt;slice as 16 hex&gt;_&lt;index&gt;_&lt;length&gt;    one block of a slice
  * &lt;uuid&gt;/journals/&lt;16 hex&gt;_&lt;session&gt;                         see {@link JournalClaimMarker}
+ * &lt;uuid&gt;/meta/&lt;time&gt;/...                                        a backup of the metadata
  * </pre>
  *
  * The two hex digits scatter neighbouring slices over 256 prefixes, because S3 limits requests per
@@ -80,6 +81,11 @@ public final class ObjectKeys {
   /** Prefix of all block keys of a file system. */
   public static String data(String fsUuid) {
     return prefix(fsUuid) + "data/";
+  }
+
+  /** Prefix of all metadata backups of a file system. */
+  public static String backups(String fsUuid) {
+    return prefix(fsUuid) + "meta/";
   }
 
   /** Prefix of all {@link JournalClaimMarker} keys of a file system. */

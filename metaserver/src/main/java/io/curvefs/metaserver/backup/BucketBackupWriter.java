@@ -1,0 +1,112 @@
+package io.curvefs.metaserver.backup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.BackupManifest;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Partition;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.zip.Deflater;
+import java.util.zip.GZIPOutputStream;
+
+/**
+ * Streams one backup to a bucket with bounded memory. Call {@link #add} for all rows, {@link
+ * #finish}, then {@link #publish}. Not thread-safe.
+ */
+public final class BucketBackupWriter implements AutoCloseable {
+  private static final int BUFFER_BYTES = 1 << 16;
+
+  private final BucketBackups bucket;
+  private final String name;
+  private final BucketBackupRows allowList;
+  private final ByteString partitions;
+  private final ByteString settings;
+  private final BackupManifest.Builder manifest = BackupManifest.newBuilder();
+  private final PartOutputStream parts;
+  private final FastGzipStream gzip;
+  private final BackupWriter writer;
+  private boolean mayBePublished;
+
+  public BucketBackupWriter(BucketBackups bucket, String name, int fileSystem, BackupHeader header)
+      throws IOException {
+    this.bucket = bucket;
+    this.name = name;
+    allowList = new BucketBackupRows(fileSystem);
+    partitions = ByteString.copyFrom(RowKeys.partitions(fileSystem));
+    settings = ByteString.copyFrom(RowKeys.fileSystem(fileSystem));
+    manifest.setHeader(header).setPartBytes(PartOutputStream.PART_BYTES);
+    parts = new PartOutputStream(bucket, name);
+    gzip = new FastGzipStream(parts);
+    writer = new BackupWriter(gzip, header);
+  }
+
+  /** Adds what {@link BucketBackupRows} allows of a group's rows. Blocks while uploads lag. */
+  public void add(int group, List<BackupRow> rows) throws IOException {
+    List<BackupRow> allowed = new ArrayList<>(rows.size());
+    for (BackupRow stored : rows) {
+      BackupRow row = allowList.filter(stored);
+      if (row != null) {
+        allowed.add(row);
+        summarize(row);
+      }
+    }
+    writer.add(group, allowed);
+  }
+
+  private void summarize(BackupRow row) throws IOException {
+    if (row.getKey().startsWith(partitions)) {
+      Partition partition = Partition.parseFrom(row.getValue());
+      manifest.setInodes(
+          manifest.getInodes() + partition.getInodes() - partition.getTrashedInodes());
+      manifest.setLengthBytes(manifest.getLengthBytes() + partition.getBytes());
+    } else if (row.getKey().equals(settings)) {
+      manifest.setFileSystem(FileSystem.parseFrom(row.getValue()));
+    }
+  }
+
+  public long rows() {
+    return writer.rows();
+  }
+
+  /** Waits until all parts are in the bucket, and returns their total size. */
+  public long finish() throws IOException {
+    writer.end();
+    gzip.finish();
+    return manifest.setRows(writer.rows()).setBytes(parts.finish()).getBytes();
+  }
+
+  /** Writes the manifest. After a failure, the backup may still become visible. */
+  public void publish() throws IOException {
+    mayBePublished = true;
+    bucket
+        .store()
+        .putAndWait(
+            bucket.manifestKey(name), List.of(BackupManifestCodec.encode(manifest.build())));
+  }
+
+  /** Deletes the parts, unless a manifest may refer to them. */
+  @Override
+  public void close() throws IOException {
+    gzip.releaseDeflater();
+    if (!mayBePublished) {
+      parts.abort();
+    }
+  }
+
+  private static final class FastGzipStream extends GZIPOutputStream {
+    FastGzipStream(OutputStream out) throws IOException {
+      super(out, BUFFER_BYTES);
+      def.setLevel(Deflater.BEST_SPEED);
+    }
+
+    /** Unlike {@link #close}, writes nothing. */
+    void releaseDeflater() {
+      def.end();
+    }
+  }
+}
