@@ -56,6 +56,11 @@ public record SliceId(long value) {
         BY_LEADER | ((long) group.value() << 48) | ((long) idSeconds << LOG_INDEX_BITS) | low);
   }
 
+  /** Returns the bits that all ids of the same session, or of the same group's leaders, share. */
+  public long writer() {
+    return value & (-1L << ((value & BY_LEADER) == 0 ? 32 : 48));
+  }
+
   @Override
   public String toString() {
     return Long.toHexString(value);

@@ -216,7 +216,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
   private String meaning(LeakedObjectSweep.ObjectDisposition fate) {
     return switch (fate) {
       case USED -> "used by files, including open files and those in the trash";
-      case QUEUED -> "being deleted or compacted by the metaservers";
+      case QUEUED -> "held for a backup, or being deleted or compacted";
       case SESSION -> "unreferenced, but written by an active mount";
       case JOURNAL -> "unreferenced, but kept for a write-back journal";
       case YOUNG -> "unreferenced, but younger than " + age;

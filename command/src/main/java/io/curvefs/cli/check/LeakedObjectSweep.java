@@ -52,7 +52,10 @@ public final class LeakedObjectSweep {
   public enum ObjectDisposition {
     /** Referenced by a file that is linked, in the trash, or open. */
     USED,
-    /** The metaservers are about to delete it, or a compaction is about to use it. */
+    /**
+     * The metaservers hold it for a backup or are about to delete it, or a compaction is about to
+     * use it.
+     */
     QUEUED,
     /** Its session is alive and may still commit it. */
     SESSION,
@@ -252,15 +255,12 @@ public final class LeakedObjectSweep {
     return bySession;
   }
 
-  /** Scans the garbage first, because a compaction's output moves from there into a chunk. */
+  /**
+   * Scans the garbage before the chunks, because a compaction's output moves from there into a
+   * chunk, and after them, because a backup may need objects that moved the other way.
+   */
   private void markReferenced(ListedObjects<ObjectDisposition> run) throws IOException {
-    reads.scan(
-        ScanChunks.newBuilder().setGarbage(true),
-        page -> {
-          ReferencedObjectSet garbage = new ReferencedObjectSet();
-          page.getSlicesList().forEach(garbage::add);
-          mark(run, garbage, ObjectDisposition.QUEUED);
-        });
+    markGarbage(run);
     reads.scan(
         ScanChunks.newBuilder(),
         progress,
@@ -272,6 +272,17 @@ public final class LeakedObjectSweep {
                     : ObjectDisposition.USED;
             mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), fate);
           }
+        });
+    markGarbage(run);
+  }
+
+  private void markGarbage(ListedObjects<ObjectDisposition> run) throws IOException {
+    reads.scan(
+        ScanChunks.newBuilder().setGarbage(true),
+        page -> {
+          ReferencedObjectSet garbage = new ReferencedObjectSet();
+          page.getSlicesList().forEach(garbage::add);
+          mark(run, garbage, ObjectDisposition.QUEUED);
         });
   }
 

@@ -12,6 +12,7 @@ import picocli.CommandLine.Command;
       FsListCommand.class,
       FsInfoCommand.class,
       FsSetCommand.class,
+      FsReleaseHeldCommand.class,
       FsDeleteCommand.class
     })
 public final class FsCommand {}

@@ -16,7 +16,9 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.TrashedBytes;
+import io.curvefs.slice.HoldStates;
 import java.io.IOException;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -32,7 +34,7 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
     FileSystemStatus status =
         FileSystemStatusReport.fetch(this, name, CommandTimeouts.SHORT_TIMEOUT).get(0);
     JsonObject described = FileSystemStatusReport.describe(status);
-    addTrash(described, status.getFileSystem());
+    addUsage(described, status.getFileSystem());
     if (json) {
       JsonOutput.print(described);
       return 0;
@@ -57,15 +59,16 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
   }
 
   /**
-   * Adds the size of the trash. A failure is only reported, since the other information is still
-   * useful.
+   * Adds the size of the trash and of held objects. A failure is only reported, since the other
+   * information is still useful.
    */
-  private void addTrash(JsonObject described, FileSystem fileSystem) {
-    if (fileSystem.getTrashSeconds() == 0) {
+  private void addUsage(JsonObject described, FileSystem fileSystem) {
+    if (fileSystem.getTrashSeconds() == 0 && !fileSystem.hasHolds()) {
       return;
     }
     long inodes = 0;
     long bytes = 0;
+    long held = 0;
     try (AdminClient client = connect()) {
       Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
       ReadRequest.Builder usage =
@@ -73,13 +76,25 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
       for (ReadReply reply :
           client.readAll(routing, usage, CommandTimeouts.SHORT_TIMEOUT).values()) {
         inodes += reply.getTrashedInodes();
+        held += reply.getHeldBytes();
         bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
       }
     } catch (IOException e) {
-      System.err.println("curvefs: cannot determine the size of the trash: " + e.getMessage());
+      System.err.println(
+          "curvefs: cannot determine the size of the trash and of held objects: " + e.getMessage());
       return;
     }
-    described.put("trash_inodes", inodes);
-    described.put("trash_bytes", bytes);
+    if (fileSystem.getTrashSeconds() != 0) {
+      described.put("trash_inodes", inodes);
+      described.put("trash_bytes", bytes);
+    }
+    if (fileSystem.hasHolds()) {
+      described.put("held_bytes", held);
+      HoldStates.heldUntil(fileSystem.getHolds())
+          .ifPresent(
+              until ->
+                  described.put("held_until", until.truncatedTo(ChronoUnit.SECONDS).toString()));
+      described.put("deletion_paused", HoldStates.suspendsCollection(fileSystem.getHolds()));
+    }
   }
 }

@@ -10,6 +10,7 @@ import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.SetBucketKeysRequest;
@@ -39,6 +40,13 @@ final class FsSetCommand extends FileSystemArgumentCommand {
               + " files already in the trash; 'off' empties it immediately."
         })
     private @Nullable String trash;
+
+    @Option(
+        names = "--hold-limit",
+        paramLabel = "TIME|off",
+        description =
+            "How long the newest backup keeps deleted data in the bucket if no other backup follows. Default: 2d.")
+    private @Nullable String holdLimit;
 
     @Option(
         names = "--small-writes",
@@ -81,6 +89,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       setReadOnlyKeys(setting.readOnlyKeys.keys());
     } else if (setting.removeReadOnlyKeys) {
       setReadOnlyKeys(null);
+    }
+    if (setting.holdLimit != null) {
+      setHoldLimit(DurationFormat.secondsOrOff("--hold-limit", setting.holdLimit));
     }
     if (setting.trash != null) {
       setTrash(setting.trash);
@@ -195,6 +206,29 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     System.out.printf(
         "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
         name, seconds);
+  }
+
+  private void setHoldLimit(int seconds) throws IOException {
+    try (AdminClient client = connect()) {
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      if (fileSystem.hasVolumeStorage()) {
+        throw new IOException(
+            "'" + name + "' is on volumes, and backups hold only objects in a bucket");
+      }
+      HoldChange.Builder change =
+          HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setLimitSeconds(seconds);
+      client.callCoordinatorIfSupported(
+          CoordinateRequest.newBuilder().setChangeHolds(change), "upgrade all of them first");
+    }
+    System.out.println(
+        seconds == 0
+            ? "backups of '"
+                + name
+                + "' hold no objects: they cannot restore files that are deleted or overwritten later"
+            : "the newest backup of '"
+                + name
+                + "' holds its objects for up to "
+                + DurationFormat.text(seconds));
   }
 
   private void setTrash(String trash) throws IOException {

@@ -213,7 +213,11 @@ public final class InfoCommand extends PathArgumentCommand {
       String gc =
           stored == null ? "" : "; 'curvefs gc " + first + "' shows whether it can be deleted";
       InodeReport.printLine(
-          "file", "none" + (owners.isQueued() ? "; the metaservers are about to delete it" : gc));
+          "file",
+          "none"
+              + (owners.isQueued()
+                  ? "; the metaservers will delete it once no backup holds it"
+                  : gc));
     }
   }
 

@@ -5,6 +5,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Volume;
+import io.curvefs.slice.HoldStates;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -63,6 +64,7 @@ public final class FileSystemStatusReport {
       described.put("requester_pays", options.getRequesterPays());
       described.put(
           "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
+      described.put("hold_limit_seconds", HoldStates.limit(fileSystem.getHolds()).toSeconds());
       described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
       SmallWritesReport.addTo(described, status);
     }

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.backup;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.hold.RestoredHolds;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
@@ -123,6 +124,12 @@ public final class DataDirectoryRestorer {
               rows,
               backup.header()::getTime);
           progress.accept(backup.position());
+        }
+        ReplicaRowStore coordinator = stores.get(RaftGroupId.COORDINATOR.value());
+        if (coordinator != null) {
+          WriteSet holds = new WriteSet(coordinator);
+          RestoredHolds.complete(stores, backup.header()::getTime, holds);
+          coordinator.write(holds);
         }
         stores.values().forEach(ReplicaRowStore::flush);
       } finally {

@@ -13,6 +13,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.ProgressClock;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -33,6 +34,7 @@ public final class Coordinator {
   private final Duration sessionLease;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> raft;
   private final WallClock clock;
+  private final ClockJumpFilter clockBounds;
   private final LongSupplier nanoTime;
   private final ProgressClock sessionClock = new ProgressClock(System::nanoTime);
   private volatile @Nullable LeaderTerm leaderTerm;
@@ -41,6 +43,7 @@ public final class Coordinator {
   record LeaderTerm(
       long term,
       SessionLeases leases,
+      HoldLeases holds,
       LostMountTracker lost,
       ServerReports reports,
       BalanceStepTracker balance) {}
@@ -55,6 +58,7 @@ public final class Coordinator {
     this.sessionLease = sessionLease;
     this.nanoTime = nanoTime;
     this.clock = clock;
+    this.clockBounds = new ClockJumpFilter(clock, nanoTime);
   }
 
   /**
@@ -84,6 +88,7 @@ public final class Coordinator {
                 new LeaderTerm(
                     term,
                     leases,
+                    new HoldLeases(nanoTime),
                     new LostMountTracker(System::nanoTime, fileSystems),
                     new ServerReports(nanoTime),
                     new BalanceStepTracker(nanoTime));
@@ -121,6 +126,11 @@ public final class Coordinator {
 
   Timestamp now() {
     return clock.now();
+  }
+
+  /** See {@link ClockJumpFilter#earliestMillis}. */
+  long earliestMillis() {
+    return clockBounds.earliestMillis();
   }
 
   /** See {@link WallClock#idSeconds}. */

@@ -46,6 +46,7 @@ public final class CoordinatorService {
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
+  private final HoldService holds;
   private final ImportSourceRequestHandler sources;
   private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
@@ -78,6 +79,7 @@ public final class CoordinatorService {
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
+    this.holds = new HoldService(coordinator);
     this.sources = new ImportSourceRequestHandler(coordinator);
     this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
@@ -144,6 +146,11 @@ public final class CoordinatorService {
       case RELEASE_BLOCK_GROUPS -> volumes.release(leaderTerm, request.getReleaseBlockGroups());
       case LIST_BLOCK_GROUPS -> volumes.list(request.getListBlockGroups());
       case PUT_VOLUMES -> volumes.put(leaderTerm, request.getPutVolumes());
+      case CHANGE_HOLDS -> holds.change(leaderTerm, request.getChangeHolds());
+      case RENEW_HOLD ->
+          holds.renew(
+              leaderTerm, request.getRenewHold().getFileSystem(), request.getRenewHold().getId());
+      case GET_HOLDS -> coordinator.query(tables -> HoldService.get(tables, request.getGetHolds()));
       case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
@@ -366,6 +373,7 @@ public final class CoordinatorService {
     ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
     FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
+    holds.expire(leaderTerm, tables);
     CompletableFuture<?> listed =
         CompletableFuture.allOf(
             tokens.registerServerToken(leaderTerm, tables, heartbeat),

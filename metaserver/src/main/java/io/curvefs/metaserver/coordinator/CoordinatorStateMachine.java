@@ -1,6 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.metaserver.hold.HoldTable;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -77,6 +79,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
           VolumeEntryApplier.assign(change.getAssignBlockGroups(), index, tables, rows);
       case RELEASE_BLOCK_GROUPS -> VolumeEntryApplier.release(change.getReleaseBlockGroups(), rows);
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
+      case CHANGE_HOLDS -> outcome(HoldTable.apply(change.getChangeHolds(), entry::getTime, rows));
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
       case ADVANCE_SMALL_WRITES ->
@@ -237,6 +240,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       return outcome(CoordinatorOutcome.Kind.MORE);
     }
     rows.delete(RowKeys.fileSystem(id));
+    rows.forEachRow(HoldKeys.backupReferences(id), row -> rows.delete(row.key()));
     nextEpoch(tables, rows);
     return done(0);
   }

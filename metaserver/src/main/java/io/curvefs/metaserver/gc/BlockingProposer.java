@@ -24,7 +24,7 @@ import java.util.concurrent.locks.LockSupport;
 /** Proposes log entries for background tasks and waits for their outcomes. */
 final class BlockingProposer {
   private static final int TIMEOUT_SECONDS = 30;
-  private static final Duration REMOTE_TIMEOUT = Duration.ofSeconds(5);
+  static final Duration REMOTE_TIMEOUT = Duration.ofSeconds(5);
 
   /** The number of rows per entry while applications are using the server. */
   private static final int ROWS_UNDER_LOAD = 64;
@@ -87,8 +87,7 @@ final class BlockingProposer {
     return answers;
   }
 
-  private static <T> T await(RaftGroupId group, CompletableFuture<T> answer)
-      throws ErrorCodeException {
+  static <T> T await(RaftGroupId group, CompletableFuture<T> answer) throws ErrorCodeException {
     try {
       return answer.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {

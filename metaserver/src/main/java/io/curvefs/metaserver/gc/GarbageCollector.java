@@ -2,30 +2,44 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SliceId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.hold.BackupSliceFilter;
 import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.BackupReferences;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ForgetGarbage;
 import io.curvefs.proto.Garbage;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.ObjectHold;
+import io.curvefs.proto.ObjectHolds;
+import io.curvefs.proto.RetainObjects;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Deletes unreferenced objects, then records their deletion in the Raft log. A crash in between
  * repeats the deletion, which is harmless because keys are never reused. Not thread-safe.
+ *
+ * <p>Invariant: a round obeys holds that were current after it found its objects unreferenced. A
+ * view is taken after its hold is placed, so the view of any later hold cannot refer to them.
  */
 final class GarbageCollector {
   /** Enough for several parallel batch deletes if each row is a small file. */
@@ -42,21 +56,36 @@ final class GarbageCollector {
 
   private final ObjectStoreProvider stores;
   private final CloneReferenceCheck shared;
+  private final HoldReader holds;
 
   private final QueueScanner queues;
 
+  /** Creates a collector for file systems without holds. */
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
     this(stores, shared, new QueueScanner());
   }
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, QueueScanner queues) {
+    this(stores, shared, any -> HoldsReply.getDefaultInstance(), queues);
+  }
+
+  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, HoldReader holds) {
+    this(stores, shared, holds, new QueueScanner());
+  }
+
+  GarbageCollector(
+      ObjectStoreProvider stores,
+      CloneReferenceCheck shared,
+      HoldReader holds,
+      QueueScanner queues) {
+    this.holds = holds;
     this.queues = queues;
     this.shared = shared;
     this.stores = stores;
   }
 
   /**
-   * The work for one garbage row.
+   * The work for one garbage row, or one retained slice.
    *
    * @param areShared whether other files may reference some of the objects
    * @param rowsToDelete the rows to delete once the objects are deleted
@@ -80,16 +109,36 @@ final class GarbageCollector {
    */
   boolean collect(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
+    boolean more = false;
+    try {
+      more = collectGarbage(group, leadership, fileSystem);
+    } finally { // an undeletable object in one queue must not block the other
+      more |= collectReleased(group, leadership, fileSystem);
+    }
+    return more;
+  }
+
+  private boolean collectGarbage(
+      MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem) throws IOException {
     QueueScanner.QueuePage page =
         queues.next(
             group.id(), group.rows(), RowKeys.garbage(fileSystem.getId()), GARBAGE_PER_ROUND);
     List<Row> garbage = page.rows();
+    if (garbage.isEmpty()) {
+      return false;
+    }
+    HoldsReply held = holds.read(fileSystem);
+    if (HoldStates.suspendsCollection(held.getHolds())) {
+      return false;
+    }
+    // a snapshot takes objects from its view, which their file may have dropped as unshared
+    boolean allShared = held.getHolds().getHadSnapshot();
     List<GarbageBatch> steps = new ArrayList<>();
     int taken = 0;
     for (int budget = OBJECTS_PER_ROUND; budget > 0 && taken < garbage.size(); taken++) {
       Row row = garbage.get(taken);
       if (isCollectable(group, leadership, row)) {
-        GarbageBatch step = step(group, row, budget);
+        GarbageBatch step = step(group, row, budget, allShared);
         budget -= step.cost;
         steps.add(step);
       }
@@ -97,9 +146,9 @@ final class GarbageCollector {
     InlineUploadQueue uploads =
         steps.isEmpty() ? null : leadership.uploads().current(fileSystem.getId());
     if (uploads != null) {
-      steps.removeIf(step -> !uploads.cancel(RowKeys.inodeOf(step.row.key()), step.objects));
+      steps.removeIf(step -> !cancelUploads(uploads, step, allShared));
     }
-    if (!excludeReferenced(fileSystem, steps)) {
+    if (!excludeReferenced(fileSystem, steps, held.getHolds())) {
       steps.removeIf(GarbageBatch::areShared);
     }
     // only the step that exhausted the budget can be unfinished
@@ -115,6 +164,103 @@ final class GarbageCollector {
     if (steps.isEmpty()) {
       return more;
     }
+    retain(group, leadership, fileSystem, steps, held);
+    deleteAndForget(group, leadership, fileSystem, page, steps);
+    return more;
+  }
+
+  /** Returns false if an upload is in flight. A snapshot may have uploaded any block itself. */
+  private static boolean cancelUploads(
+      InlineUploadQueue uploads, GarbageBatch step, boolean hadSnapshot) {
+    ReferencedObjectSet objects = step.objects;
+    if (hadSnapshot) {
+      objects = new ReferencedObjectSet();
+      objects.addAll(step.objects);
+    }
+    return uploads.cancel(RowKeys.inodeOf(step.row.key()), objects);
+  }
+
+  /** Moves the objects that a backup may refer to from the steps to the retained table. */
+  private static void retain(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      List<GarbageBatch> steps,
+      HoldsReply held)
+      throws ErrorCodeException {
+    ReferencedObjectSet retained = new ReferencedObjectSet();
+    for (BackupReferences references : held.getReferencesList()) {
+      BackupSliceFilter backup = new BackupSliceFilter(references);
+      for (GarbageBatch step : steps) {
+        // a clone may have kept older garbage in use until after the backup
+        if (step.areShared
+            || !backup.includesEntry(group.id(), RowKeys.garbageNumberOf(step.row.key()))) {
+          step.objects.toSlices().stream()
+              .filter(slice -> backup.mayInclude(new SliceId(slice.getId())))
+              .forEach(retained::add);
+        }
+      }
+    }
+    steps.forEach(step -> step.objects.removeAll(retained));
+    List<Slice> slices = retained.toSlices();
+    List<ObjectHold> backups = held.getHolds().getHoldsList();
+    BlockingProposer.proposeYielding(
+        group,
+        leadership,
+        slices.size(),
+        (from, to) ->
+            LogEntry.newBuilder()
+                .setRetainObjects(
+                    RetainObjects.newBuilder()
+                        .setFileSystem(fileSystem.getId())
+                        .setHold(backups.get(backups.size() - 1).getId())
+                        .addAllSlices(slices.subList(from, to))));
+  }
+
+  /** Deletes a batch of the retained objects whose holds are gone. */
+  private boolean collectReleased(
+      MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem) throws IOException {
+    Predicate<Row> isReleased =
+        row -> HoldStates.isReleased(fileSystem.getHolds(), HoldKeys.holdOf(row.key()));
+    if (!fileSystem.hasHolds()
+        || group.rows().scan(HoldKeys.retainedBytes(fileSystem.getId()), null, 1).stream()
+            .noneMatch(isReleased)) {
+      return false;
+    }
+    QueueScanner.QueuePage page =
+        queues.next(
+            group.id(),
+            group.rows(),
+            HoldKeys.retainedSlices(fileSystem.getId()),
+            GARBAGE_PER_ROUND);
+    List<GarbageBatch> steps = new ArrayList<>();
+    int budget = OBJECTS_PER_ROUND;
+    for (Row row : page.rows()) {
+      if (budget <= 0 || !isReleased.test(row)) {
+        break;
+      }
+      ReferencedObjectSet objects = new ReferencedObjectSet();
+      objects.add(row.parse(Slice.parser()));
+      ForgetGarbage forget =
+          ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(row.key())).build();
+      steps.add(new GarbageBatch(row, objects, false, forget, true, objects.size()));
+      budget -= objects.size();
+    }
+    boolean more = budget <= 0 || steps.size() == GARBAGE_PER_ROUND;
+    if (more) {
+      page.resumeAt(steps.size());
+    }
+    deleteAndForget(group, leadership, fileSystem, page, steps);
+    return more;
+  }
+
+  private void deleteAndForget(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      QueueScanner.QueuePage page,
+      List<GarbageBatch> steps)
+      throws IOException {
     DeletionResult deletion = delete(fileSystem, steps);
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
@@ -133,7 +279,7 @@ final class GarbageCollector {
                             BlockingProposer.within(
                                 files, from - chunks.size(), to - chunks.size()))));
     if (deletion.refusal != null) {
-      page.resumeAt(garbage.indexOf(steps.get(deletion.tried - 1).row) + 1);
+      page.resumeAt(page.rows().indexOf(steps.get(deletion.tried - 1).row) + 1);
       throw new ObjectStoreException(
           deletion.refusal.kind(),
           "cannot delete unreferenced objects in the bucket of file system '"
@@ -142,7 +288,6 @@ final class GarbageCollector {
               + deletion.refusal.getMessage(),
           deletion.refusal);
     }
-    return more;
   }
 
   /**
@@ -160,7 +305,8 @@ final class GarbageCollector {
    *
    * @return false if the references cannot be determined right now
    */
-  private boolean excludeReferenced(FileSystem fileSystem, List<GarbageBatch> steps) {
+  private boolean excludeReferenced(
+      FileSystem fileSystem, List<GarbageBatch> steps, ObjectHolds held) {
     ReferencedObjectSet possiblyShared = new ReferencedObjectSet();
     steps.stream()
         .filter(GarbageBatch::areShared)
@@ -168,7 +314,9 @@ final class GarbageCollector {
     try {
       ReferencedObjectSet used = shared.findReferenced(fileSystem, possiblyShared);
       steps.forEach(step -> step.objects.removeAll(used));
-      return true;
+      // a view taken during the check may contain a clone that was deleted before its group replied
+      return possiblyShared.isEmpty()
+          || holds.read(fileSystem).getHolds().getGeneration() == held.getGeneration();
     } catch (ErrorCodeException e) {
       return false;
     }
@@ -235,13 +383,14 @@ final class GarbageCollector {
   /**
    * Builds the step for a garbage row. It takes chunks of a deleted file until the budget is spent.
    */
-  private static GarbageBatch step(MetadataRaftGroup group, Row row, int budget) {
+  private static GarbageBatch step(
+      MetadataRaftGroup group, Row row, int budget, boolean allShared) {
     Garbage left = row.parse(Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
     ReferencedObjectSet objects = new ReferencedObjectSet();
     left.getSlicesList().forEach(objects::add);
-    boolean areShared = left.getShared();
+    boolean areShared = allShared || left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     int cost = objects.size();
     boolean last = !left.getWholeInode();

@@ -95,6 +95,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
       TransactionFinisher transactions,
       ObjectStoreProvider stores,
       GroupLeaderClient others,
+      HoldReader holds,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
       BooleanSupplier sessionRecovery,
       BlockGroupReconciler blockGroups,
@@ -108,7 +109,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.transactions = transactions;
     this.deletions =
         new DeletionScheduler(
-            () -> new GarbageCollector(stores, new CloneReferenceCheck(others)),
+            () -> new GarbageCollector(stores, new CloneReferenceCheck(others), holds),
             nanoTime,
             deletionThreads);
     this.recounts = new QuotaRecounter(others);

@@ -8,8 +8,10 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.state.RetainedObjects;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.CoordinateRequest;
@@ -170,6 +172,13 @@ public final class ServerMetrics implements AutoCloseable {
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
     gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
     gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
+    gauge(
+        "curvefs.group.held.bytes",
+        group.id(),
+        () ->
+            group.leadership() == null
+                ? 0
+                : RetainedObjects.bytes(group.rows(), HoldKeys.retainedBytes()));
     gauge(
         "curvefs.group.compaction.backlog",
         group.id(),

@@ -18,6 +18,7 @@ import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.SmallWritesJob;
+import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
 import io.curvefs.metaserver.membership.ClusterJoiner;
@@ -313,6 +314,7 @@ public final class MetaServer implements AutoCloseable {
                 finisher,
                 buckets,
                 groupPort,
+                HoldReader.of(leaders),
                 heartbeats::isLive,
                 map::haveSessionRecovery,
                 new BlockGroupReconciler(blockGroups),

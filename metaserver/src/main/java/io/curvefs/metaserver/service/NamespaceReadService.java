@@ -14,8 +14,10 @@ import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PagedRowScanner;
 import io.curvefs.metaserver.state.QuotaRows;
+import io.curvefs.metaserver.state.RetainedObjects;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.state.TrashRowReader;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -401,7 +403,9 @@ record NamespaceReadService(
           .setTrashedInodes(reply.getTrashedInodes() + partition.getTrashedInodes())
           .addAllTrashedBytes(partition.getTrashedBytesList());
     }
-    return reply.build();
+    return reply
+        .setHeldBytes(RetainedObjects.bytes(group.rows(), HoldKeys.retainedBytes(fileSystem)))
+        .build();
   }
 
   private static InodeId existing(NamespaceRows namespace, long id) throws ErrorCodeException {

@@ -84,6 +84,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
         case RECLAIM_ORPHANS -> reclaim(entry.getReclaimOrphans(), entry.getTime(), index, rows);
         case FREE_CUT -> freeTruncated(entry.getFreeCut(), entry.getTime(), index, rows);
         case FORGET_GARBAGE -> removeGarbageRows(entry.getForgetGarbage(), rows);
+        case RETAIN_OBJECTS -> {
+          RetainedObjects.add(rows, entry.getRetainObjects());
+          yield applied();
+        }
         case RESERVE_SLICE -> applied().toBuilder().setNumber(index).build();
         case HOLD_BLOCK_GROUPS ->
             new SpaceEntryApplier(rows, index).hold(entry.getHoldBlockGroups());
@@ -348,6 +352,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       rows.delete(key.toByteArray());
     }
     for (ByteString key : forget.getKeysList()) {
+      RetainedObjects.subtract(rows, key.toByteArray());
       rows.delete(key.toByteArray());
     }
     return applied();

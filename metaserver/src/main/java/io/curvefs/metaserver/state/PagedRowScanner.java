@@ -3,6 +3,7 @@ package io.curvefs.metaserver.state;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.AskShared;
@@ -18,6 +19,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.proto.Slice;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
@@ -43,6 +45,11 @@ public final class PagedRowScanner {
 
   /** Kept small because chunk rows may be large. */
   private static final int ROWS_PER_SCAN = 128;
+
+  /** Follows a position among retained slices, which otherwise looks like one in the garbage. */
+  private static final ByteString RETAINED_SUFFIX = ByteString.copyFromUtf8("r");
+
+  private static final int POSITION_BYTES = 2 * Long.BYTES;
 
   private final RowView rows;
   private final int fileSystem;
@@ -73,18 +80,50 @@ public final class PagedRowScanner {
     ReadReply.Builder reply = ReadReply.newBuilder();
     long file = scan.getInode();
     return scan.getGarbage()
-        ? page(
-            file == 0 ? RowKeys.garbage(fileSystem) : RowKeys.garbageOf(fileSystem, file),
-            scan.getAfter(),
-            CHUNKS_MAX,
-            reply,
-            row -> garbage(row, scan.getSlice(), reply))
+        ? garbageAndRetained(scan, reply)
         : page(
             file == 0 ? RowKeys.chunks(fileSystem) : RowKeys.chunks(fileSystem, file),
             scan.getAfter(),
             CHUNKS_MAX,
             reply,
             row -> chunk(row, scan, reply));
+  }
+
+  /**
+   * Lists retained slices as garbage, so that the 'gc' of earlier versions keeps them too. They
+   * come last, because garbage becomes retained and never the reverse.
+   */
+  private ReadReply garbageAndRetained(ScanChunks scan, ReadReply.Builder reply) {
+    long file = scan.getInode();
+    boolean isPastGarbage = scan.getAfter().size() > POSITION_BYTES;
+    if (!isPastGarbage) {
+      ReadReply garbage =
+          page(
+              file == 0 ? RowKeys.garbage(fileSystem) : RowKeys.garbageOf(fileSystem, file),
+              scan.getAfter(),
+              CHUNKS_MAX,
+              reply,
+              row -> garbage(row, scan.getSlice(), reply));
+      if (file != 0 || !garbage.getScanAfter().isEmpty()) {
+        return garbage;
+      }
+    }
+    ReadReply both =
+        page(
+            HoldKeys.retainedSlices(fileSystem),
+            isPastGarbage ? scan.getAfter().substring(0, POSITION_BYTES) : ByteString.EMPTY,
+            CHUNKS_MAX,
+            reply,
+            row -> {
+              Slice slice = row.parse(Slice.parser());
+              if (scan.getSlice() == 0 || scan.getSlice() == slice.getId()) {
+                reply.addSlices(slice);
+              }
+              return 1;
+            });
+    return both.getScanAfter().isEmpty()
+        ? both
+        : reply.setScanAfter(both.getScanAfter().concat(RETAINED_SUFFIX)).build();
   }
 
   private static int garbage(RowView.Row row, long slice, ReadReply.Builder reply) {
@@ -198,7 +237,7 @@ public final class PagedRowScanner {
       ReadReply.Builder reply,
       ToIntFunction<RowView.Row> visitor) {
     byte[] last = after.isEmpty() ? null : ByteString.copyFrom(prefix).concat(after).toByteArray();
-    int count = 0;
+    int count = reply.getRowsScanned();
     int extents = 0;
     List<RowView.Row> some;
     do {

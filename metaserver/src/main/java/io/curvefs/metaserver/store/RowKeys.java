@@ -33,6 +33,8 @@ public final class RowKeys {
   private static final byte RESERVATION = 0x63;
   private static final byte QUARANTINE = 0x64;
   private static final byte PENDING_TRUNCATION = 0x65;
+  static final byte RETAINED_SLICE = 0x66;
+  static final byte RETAINED_BYTES = 0x67;
   private static final byte ORPHAN = 0x70;
   private static final byte TRASHED_NAME = 0x71;
   private static final byte TRASHED_TIME = 0x72;
@@ -55,6 +57,7 @@ public final class RowKeys {
   private static final byte REPLICA_MOVE = (byte) 0xAA;
   private static final byte TOKEN = (byte) 0xAB;
   private static final byte CLUSTER_KEY = (byte) 0xAC;
+  static final byte BACKUP_REFERENCES = (byte) 0xAD;
 
   private static final int TRANSACTION_BYTES = 1 + 4 + 8 + 8;
 
@@ -174,7 +177,9 @@ public final class RowKeys {
         table(RECOUNT, fileSystem),
         table(INLINE_BLOCK, fileSystem),
         table(UPLOAD_QUEUE, fileSystem),
-        table(UPLOAD_QUEUE_START, fileSystem));
+        table(UPLOAD_QUEUE_START, fileSystem),
+        table(RETAINED_SLICE, fileSystem),
+        table(RETAINED_BYTES, fileSystem));
   }
 
   /** Key of the data of a block that is not uploaded yet. */
@@ -656,11 +661,11 @@ public final class RowKeys {
     return end;
   }
 
-  private static byte[] table(byte table, int number) {
+  static byte[] table(byte table, int number) {
     return ByteBuffer.allocate(5).put(table).putInt(number).array();
   }
 
-  private static ByteBuffer key(byte table, int fileSystem, long inode, int more) {
+  static ByteBuffer key(byte table, int fileSystem, long inode, int more) {
     return ByteBuffer.allocate(1 + 4 + 8 + more).put(table).putInt(fileSystem).putLong(inode);
   }
 

@@ -28,6 +28,8 @@ import software.amazon.awssdk.core.exception.ApiCallTimeoutException;
 
 /** Classifies S3 failures and writes their user-facing messages, all in one place. */
 final class S3FailureClassifier {
+  private static final String HELD_SPACE_ADVICE =
+      "; 'curvefs fs release-held' frees removed data that a backup still holds";
 
   /** Error codes for expired temporary credentials, which AWS returns with status 400. */
   private static final Set<String> TOKEN_CODES =
@@ -208,14 +210,16 @@ final class S3FailureClassifier {
     if (isOverQuota(status, code)) {
       return new ObjectStoreException(
           Kind.OVER_QUOTA,
-          "%s failed: bucket '%s' is over quota (%s): raise the quota in the store, or remove files"
+          ("%s failed: bucket '%s' is over quota (%s): raise the quota in the store, or remove files"
+                  + HELD_SPACE_ADVICE)
               .formatted(operation, location().bucket(), quote(response)),
           response);
     }
     if (status == 507) {
       return new ObjectStoreException(
           Kind.FULL,
-          "%s failed: %s is full (%s): add capacity to the store, or remove files"
+          ("%s failed: %s is full (%s): add capacity to the store, or remove files"
+                  + HELD_SPACE_ADVICE)
               .formatted(operation, describeEndpoint(), quote(response)),
           response);
     }

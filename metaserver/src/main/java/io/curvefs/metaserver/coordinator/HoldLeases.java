@@ -1,0 +1,34 @@
+package io.curvefs.metaserver.coordinator;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
+
+/** When each open hold was last renewed, or first seen, in one leader term. Thread-safe. */
+final class HoldLeases {
+  private final LongSupplier nanoTime;
+  private final Map<HoldKey, Long> renewedAt = new ConcurrentHashMap<>();
+
+  record HoldKey(int fileSystem, long id) {}
+
+  HoldLeases(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+  }
+
+  void renew(HoldKey hold) {
+    renewedAt.put(hold, nanoTime.getAsLong());
+  }
+
+  /** Returns the open holds whose lease has run out, and forgets holds that are not open. */
+  List<HoldKey> expired(Set<HoldKey> open) {
+    long now = nanoTime.getAsLong();
+    renewedAt.keySet().retainAll(open);
+    return open.stream()
+        .filter(
+            hold ->
+                now - renewedAt.computeIfAbsent(hold, first -> now) > HoldService.LEASE.toNanos())
+        .toList();
+  }
+}
