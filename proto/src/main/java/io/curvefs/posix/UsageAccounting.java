@@ -9,11 +9,11 @@ public final class UsageAccounting {
 
   /**
    * Returns the file's length including holes, extended to the end of any range that fallocate(2)
-   * has preallocated past it.
+   * has preallocated past it. A file of a snapshot is not charged.
    */
   public static long bytes(FileType type, long length, InodeExtrasOrBuilder extras) {
     int spans = extras.getPromisedCount();
-    return type == FileType.REGULAR
+    return type == FileType.REGULAR && !extras.hasSnapshot()
         ? Math.max(length, spans == 0 ? 0 : extras.getPromised(spans - 1).getEnd())
         : 0;
   }

@@ -19,8 +19,17 @@ final class CommandList {
           Map.entry(
               "Mount and use",
               List.of(
-                  "mount", "umount", "upgrade", "import", "copy", "warmup", "clone", "remove",
-                  "summary", "trash")),
+                  "mount",
+                  "umount",
+                  "upgrade",
+                  "import",
+                  "copy",
+                  "warmup",
+                  "clone",
+                  "snapshot",
+                  "remove",
+                  "summary",
+                  "trash")),
           Map.entry(
               "Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),
           Map.entry(

@@ -29,6 +29,7 @@ import io.curvefs.cli.quickstart.QuickstartStopCommand;
 import io.curvefs.cli.quota.QuotaCommand;
 import io.curvefs.cli.server.EmbeddedS3ServerCommand;
 import io.curvefs.cli.server.MetaServerCommand;
+import io.curvefs.cli.snapshot.SnapshotCommand;
 import io.curvefs.cli.source.SourceCommand;
 import io.curvefs.cli.stats.StatsCommand;
 import io.curvefs.cli.support.SubcommandRunner;
@@ -56,6 +57,7 @@ import picocli.CommandLine.Command;
       ImportCommand.class,
       CopyCommand.class,
       CloneCommand.class,
+      SnapshotCommand.class,
       RemoveCommand.class,
       InfoCommand.class,
       TreeSizeSummaryCommand.class,

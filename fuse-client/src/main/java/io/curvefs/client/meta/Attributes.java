@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  *     directory; empty for the file system's default
  * @param generation the generation, which distinguishes this inode from one that had the same id
  *     before metadata was restored from a backup
- * @param extras lacks the import record if the attributes come from the metadata cache
+ * @param extras lacks the import record and the fields of the snapshot mark if the attributes come
+ *     from the metadata cache
  */
 public record Attributes(
     InodeId id,
@@ -88,6 +89,10 @@ public record Attributes(
 
   public boolean isDirectory() {
     return type == FileType.DIRECTORY;
+  }
+
+  public boolean isInSnapshot() {
+    return extras.hasSnapshot();
   }
 
   public boolean isRegular() {

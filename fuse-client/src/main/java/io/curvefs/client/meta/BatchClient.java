@@ -48,11 +48,13 @@ public final class BatchClient {
   private static final int IDS_PER_REQUEST = 1024;
 
   private final MetaClient meta;
+  private final MutationChannel changes;
   private final NamespaceMutator mutator;
   private final Map<RaftGroupId, Semaphore> inFlight = new ConcurrentHashMap<>();
 
-  BatchClient(MetaClient meta, NamespaceMutator mutator) {
+  BatchClient(MetaClient meta, MutationChannel changes, NamespaceMutator mutator) {
     this.meta = meta;
+    this.changes = changes;
     this.mutator = mutator;
   }
 
@@ -128,7 +130,7 @@ public final class BatchClient {
             meta.groupOf(where), group -> new Semaphore(IN_FLIGHT_PER_GROUP, true));
     permits.acquireUninterruptibly();
     try {
-      return meta.mutations().change(where, request);
+      return changes.change(where, request);
     } finally {
       permits.release();
     }

@@ -8,6 +8,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.SnapshotMark;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
@@ -92,6 +93,9 @@ final class CachedInode extends CachedValue {
     // Only commands need an import record, and they read it from the metaserver.
     InodeExtras extras =
         of.extras().hasImported() ? of.extras().toBuilder().clearImported().build() : of.extras();
+    if (extras.hasSnapshot()) { // likewise for the contents of the mark
+      extras = extras.toBuilder().setSnapshot(SnapshotMark.getDefaultInstance()).build();
+    }
     if (of.rdev() != 0
         || !of.symlinkTarget().isEmpty()
         || of.parent() != 0

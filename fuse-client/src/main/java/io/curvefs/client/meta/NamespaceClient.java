@@ -38,7 +38,7 @@ public final class NamespaceClient {
 
   private final MetaClient meta;
   private final MetaOptions options;
-  private final MutationSender changes;
+  private final MutationChannel changes;
   private final MetadataCache cache;
   private final CacheRevalidator revalidator;
   private final DirectoryReader directories;
@@ -54,8 +54,7 @@ public final class NamespaceClient {
    * have one open or use it as its working directory, but the metaservers retain only open regular
    * files.
    */
-  private final Cache<InodeId, Attributes> removed =
-      Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
+  private final Cache<InodeId, Attributes> removed;
 
   public NamespaceClient(MetaClient meta, MetaOptions options) {
     this(meta, options, new MetadataCache(options, meta.leases(), System::nanoTime));
@@ -66,7 +65,8 @@ public final class NamespaceClient {
   NamespaceClient(MetaClient meta, MetaOptions options, MetadataCache cache) {
     this.meta = meta;
     this.options = options;
-    this.changes = meta.mutations();
+    this.changes = new MutationChannel(meta.mutations(), false);
+    this.removed = Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
     this.cache = cache;
     this.directories =
         new DirectoryReader(
@@ -75,9 +75,34 @@ public final class NamespaceClient {
     this.directoryNames = cache.directories();
     this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
     this.locks = new LockClient(meta, cache);
-    this.mutator = new NamespaceMutator(meta, cache, removed, options);
-    this.batches = new BatchClient(meta, mutator);
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
+  }
+
+  private NamespaceClient(NamespaceClient shared, MutationChannel changes) {
+    this.changes = changes;
+    this.meta = shared.meta;
+    this.options = shared.options;
+    this.removed = shared.removed;
+    this.cache = shared.cache;
+    this.directories = shared.directories;
+    this.revalidator = shared.revalidator;
+    this.directoryNames = shared.directoryNames;
+    this.files = shared.files;
+    this.locks = shared.locks;
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.batches = new BatchClient(meta, changes, mutator);
+    this.remover = new BatchRemover(meta, batches, mutator);
+  }
+
+  /**
+   * Returns a client with the same caches that can change snapshots, and nothing else. Every inode
+   * that it creates must have a {@code SnapshotMark}, and its removals bypass the trash. The
+   * cluster must have format version 7.
+   */
+  public NamespaceClient forSnapshotJob() {
+    return new NamespaceClient(this, new MutationChannel(meta.mutations(), true));
   }
 
   public MetaClient meta() {

@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class NamespaceMutator {
   private final MetaClient meta;
-  private final MutationSender changes;
+  private final MutationChannel changes;
   private final MetadataCache cache;
   private final boolean opensNeedLease;
   private final DirectoryListingCache names;
@@ -39,12 +39,13 @@ public final class NamespaceMutator {
    */
   NamespaceMutator(
       MetaClient meta,
+      MutationChannel changes,
       MetadataCache cache,
       Cache<InodeId, Attributes> removed,
       MetaOptions options) {
     this.opensNeedLease = options.openCache().isZero();
     this.meta = meta;
-    this.changes = meta.mutations();
+    this.changes = changes;
     this.cache = cache;
     this.names = cache.directories();
     this.removed = removed;
@@ -173,7 +174,7 @@ public final class NamespaceMutator {
   /** Sets the {@link MutationScopes scope} of a request that removes a name, if that is cached. */
   private void declareScope(MutateRequest.Builder request, InodeId parent, ByteString name) {
     CachedDentry last = names.peek(parent, name);
-    if (last != null && last.child != 0 && changes.supportsScopes()) {
+    if (last != null && last.child != 0 && changes.sender().supportsScopes()) {
       addToScope(request, parent, last);
     }
   }

@@ -4,6 +4,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
@@ -98,6 +99,12 @@ public final class TreeJobHandle implements AutoCloseable {
     // An attribute's name has at most 255 bytes.
     String target = (bucket + "/" + prefix).replaceFirst("(?s)([ -~]{0,200}).*", "$1");
     return FileSystem.parseFrom(channel(path).get(TreeJobs.LOCATIONS + target));
+  }
+
+  /** Returns {@link TreeJobs#SNAPSHOT} for a path; it is also empty if the path does not exist. */
+  public static SnapshotInfo snapshotInfo(Path path) throws IOException {
+    byte[] value = channel(path).find(TreeJobs.SNAPSHOT, Errno.ENOENT);
+    return value == null ? SnapshotInfo.getDefaultInstance() : SnapshotInfo.parseFrom(value);
   }
 
   /**

@@ -176,12 +176,16 @@ public final class TreeJobContext {
    * @throws ErrorCodeException EINTR if the job was cancelled or any of its tasks has failed
    */
   public void checkCancelled() throws ErrorCodeException {
+    if (isCancelled()) {
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  boolean isCancelled() {
     if (!cancelled && isAbandoned.getAsBoolean()) {
       cancel();
     }
-    if (cancelled || failure.get() != null) {
-      throw new ErrorCodeException(ErrorCode.EINTR);
-    }
+    return cancelled || failure.get() != null;
   }
 
   /** Makes the job stop after the batches that are in flight. */

@@ -13,10 +13,12 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -56,6 +58,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
    * at any endpoint.
    */
   public static final String LOCATIONS = TREE_PREFIX + "locations.";
+
+  /**
+   * Returns the inode's {@code SnapshotInfo}, which is empty unless it is the top of a snapshot.
+   */
+  public static final String SNAPSHOT = TREE_PREFIX + "snapshot";
 
   public static final int THREADS_MAX = 256;
 
@@ -164,6 +171,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
+      case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
       case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
@@ -193,6 +201,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       tickets.put(ticket, inode);
       return ByteString.copyFromUtf8(ticket);
     }
+    if (name.equals(SNAPSHOT)) {
+      Inode top = services().namespace().remover().inodes(List.of(inode)).get(inode.value());
+      return top == null ? ByteString.EMPTY : SnapshotLayout.infoOf(top).toByteString();
+    }
     if (name.startsWith(LOCATIONS)) {
       return locations(name.substring(LOCATIONS.length())).toByteString();
     }
@@ -207,13 +219,17 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return status.toByteString();
   }
 
-  /** Omits the credentials and nonces, because every local user may ask. */
-  private FileSystem locations(String target) throws ErrorCodeException {
+  private TreeServices services() throws ErrorCodeException {
     TreeServices mount = services;
     if (mount == null) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
-    FileSystem latest = mount.namespace().meta().latestFileSystem();
+    return mount;
+  }
+
+  /** Omits the credentials and nonces, because every local user may ask. */
+  private FileSystem locations(String target) throws ErrorCodeException {
+    FileSystem latest = services().namespace().meta().latestFileSystem();
     FileSystem.Builder reply = FileSystem.newBuilder().setName(latest.getName());
     reply
         .getObjectStoreBuilder()

@@ -54,6 +54,10 @@ public final class HandleOperations {
     }
     OpenedInode opened =
         access == OpenMode.READ ? namespace.openCached(inode) : namespace.open(inode);
+    if (access != OpenMode.READ && opened.attributes().isInSnapshot()) {
+      namespace.close(inode);
+      throw new ErrorCodeException(ErrorCode.EROFS);
+    }
     if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.ESTALE);

@@ -98,6 +98,9 @@ final class CreateOperation {
     if (create.getType() == FileType.REGULAR) {
       inode.setDataVersion(InodeVersionCalculator.baseOfEra(context.era()));
     }
+    if (create.hasSnapshot()) {
+      inode.getExtrasBuilder().setSnapshot(create.getSnapshot());
+    }
     inherit(inode, parent.getExtras(), create.getMasked());
     return inode.build();
   }

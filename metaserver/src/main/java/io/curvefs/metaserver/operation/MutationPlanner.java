@@ -15,6 +15,13 @@ public final class MutationPlanner {
    */
   public static MutationPlan plan(MutateRequest request, MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
+    MutationPlan plan = planOperation(request, context);
+    SnapshotChecks.check(plan, context);
+    return plan;
+  }
+
+  private static MutationPlan planOperation(MutateRequest request, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     return switch (request.getKindCase()) {
       case CREATE -> CreateOperation.plan(request.getCreate(), context);
       case CREATE_BATCH -> CreateBatchOperation.plan(request.getCreateBatch(), context);

@@ -111,6 +111,11 @@ public interface MutationPlanningContext {
    */
   @Nullable Trashed trash(InodeId parent, ByteString name) throws ErrorCodeException;
 
+  /** See {@code MutateRequest.snapshot_job}. */
+  default boolean isSnapshotJob() {
+    return false;
+  }
+
   /** See {@code Mutation.era}. */
   int era();
 

@@ -413,7 +413,7 @@ record MutationService(
     }
 
     private void touchIfCommitted(LeaderState leadership) {
-      if (request.hasCommit()) {
+      if (request.hasCommit() && !request.getSnapshotJob()) {
         for (ChunkExtents chunk : request.getCommit().getChunksList()) {
           leadership
               .compactions()

@@ -52,6 +52,9 @@ record FileEffectApplier(
         || ((set.hasUid() || set.hasGid()) && inode.getType() != FileType.DIRECTORY)) {
       InodeRowUpdater.clearCapability(inode);
     }
+    if (set.hasSnapshotInfo()) {
+      inode.getExtrasBuilder().getSnapshotBuilder().setInfo(set.getSnapshotInfo());
+    }
     if (set.hasPoolSet()) {
       inode.setPoolSet(set.getPoolSet());
     }

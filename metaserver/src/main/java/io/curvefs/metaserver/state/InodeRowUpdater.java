@@ -157,6 +157,9 @@ final class InodeRowUpdater {
   void writeResized(Inode.Builder inode, long lengthBefore, Timestamp ctime)
       throws StalePlanException {
     writeChanged(inode, ctime);
+    if (inode.getExtras().hasSnapshot()) {
+      return;
+    }
     Partition.Builder partition = partition(inode.getId());
     partition.setBytes(partition.getBytes() + inode.getLength() - lengthBefore);
     put(inode.getId(), partition);
@@ -271,7 +274,9 @@ final class InodeRowUpdater {
   }
 
   private static long lengthOf(InodeOrBuilder inode) {
-    return inode.getType() == FileType.REGULAR ? inode.getLength() : 0;
+    return inode.getType() == FileType.REGULAR && !inode.getExtras().hasSnapshot()
+        ? inode.getLength()
+        : 0;
   }
 
   private Partition.Builder partition(long inode) throws StalePlanException {

@@ -98,6 +98,9 @@ record NewEntryEffects(
               .setAcl(extras.getAcl())
               .setCapability(extras.getCapability()));
     }
+    if (extras.hasSnapshot()) {
+      inode.getExtrasBuilder().setSnapshot(extras.getSnapshot());
+    }
     if (extras.hasImported()) {
       inode.getExtrasBuilder().setImported(extras.getImported());
     }

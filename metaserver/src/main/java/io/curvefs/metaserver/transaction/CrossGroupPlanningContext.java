@@ -17,7 +17,9 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** The planner's read view when it may block on reads from other Raft groups. */
@@ -25,6 +27,7 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
   private final GroupLeaderClient groups;
   private final Deadline deadline;
   private final boolean renameLock;
+  private final Map<InodeId, ParticipateReply> remoteInodes = new HashMap<>();
 
   CrossGroupPlanningContext(
       MetadataRaftGroup home,
@@ -42,7 +45,11 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
 
   @Override
   @Nullable Inode remoteInode(InodeId id) throws ErrorCodeException {
-    ParticipateReply seen = readRemote(id, ByteString.EMPTY);
+    ParticipateReply seen = remoteInodes.get(id);
+    if (seen == null) {
+      seen = readRemote(id, ByteString.EMPTY);
+      remoteInodes.put(id, seen);
+    }
     return seen.hasInode() ? seen.getInode() : null;
   }
 

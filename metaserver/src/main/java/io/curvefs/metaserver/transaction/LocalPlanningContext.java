@@ -42,6 +42,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
   final int fileSystem;
   private final int session;
   private final Timestamp time;
+  private final boolean isSnapshotJob;
   private final NamespaceRows namespace;
 
   public LocalPlanningContext(
@@ -55,6 +56,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
     this.fileSystem = request.getTarget().getFileSystem();
     this.session = request.getTarget().getSession();
     this.time = request.getTime();
+    this.isSnapshotJob = request.getSnapshotJob();
     this.namespace = new NamespaceRows(group.rows(), fileSystem);
   }
 
@@ -181,7 +183,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
    */
   @Override
   public @Nullable Trashed trash(InodeId parent, ByteString name) throws ErrorCodeException {
-    if (placement.trashSeconds(fileSystem) == 0) {
+    if (isSnapshotJob || placement.trashSeconds(fileSystem) == 0) {
       return null;
     }
     VolumeStorage volumes = placement.volumes(fileSystem);
@@ -191,6 +193,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
         .setTime(ClockJumpFilter.SYSTEM.latestMillis())
         .setPoolSet(volumes == null ? "" : volumes.getPoolSet())
         .build();
+  }
+
+  @Override
+  public boolean isSnapshotJob() {
+    return isSnapshotJob;
   }
 
   @Override

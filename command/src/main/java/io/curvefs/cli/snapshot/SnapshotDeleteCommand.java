@@ -1,0 +1,131 @@
+package io.curvefs.cli.snapshot;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.SnapshotDirectory;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Deletes snapshots by running one job for each in their mount. */
+@Command(
+    name = "delete",
+    description = {
+      "Delete snapshots of a directory. They do not go to the trash.",
+      "A snapshot can be deleted by its creator, the owner of its top directory and root."
+          + " Its name disappears at once. After an interruption, run the command again to free the rest."
+    },
+    footerHeading = "%nExample:%n",
+    footer = "  curvefs snapshot delete /mnt/train/imagenet v1 v2")
+public final class SnapshotDeleteCommand implements Callable<Integer> {
+  @Parameters(
+      index = "0",
+      paramLabel = "DIR",
+      description = "Directory in a mount. It need not exist any more.")
+  private String directory;
+
+  @Parameters(
+      index = "1..*",
+      arity = "1..*",
+      paramLabel = "NAME",
+      description = "Name of a snapshot.")
+  private List<String> names;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "8",
+      description = "Number of directories emptied in parallel. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  private final long begun = System.nanoTime();
+  private final ProgressLine progress = new ProgressLine();
+  private final List<String> deleted = new ArrayList<>();
+  private final List<JsonObject> failed = new ArrayList<>();
+  private long entries;
+
+  @Override
+  public Integer call() throws IOException {
+    TreeJobRunner.requireThreads(threads);
+    SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
+    for (String name : names) {
+      TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+      request
+          .getDeleteSnapshotBuilder()
+          .setSource(source.name())
+          .setName(SnapshotSource.bytes(name));
+      try (TreeJobHandle job = TreeJobHandle.start(source.parent(), request.build())) {
+        report(name, TreeJobRunner.await(job, listener(name)));
+      }
+    }
+    printJson();
+    return failed.isEmpty() ? 0 : 1;
+  }
+
+  private TreeJobRunner.Listener listener(String name) {
+    long before = entries;
+    return new TreeJobRunner.Listener() {
+      @Override
+      public void progressed(Map<String, Long> counts) {
+        entries = before + counts.getOrDefault(SnapshotDirectory.REMOVED, 0L);
+        progress.show("removed " + entries + " entries");
+      }
+
+      @Override
+      public void skipped(TreeProblem problem) {
+        // The job skips nothing.
+      }
+
+      @Override
+      public void interrupted(TreeStatus last) {
+        report(name, last);
+        printJson();
+      }
+    };
+  }
+
+  private void report(String name, TreeStatus last) {
+    progress.clear();
+    if (last.hasFailure()) {
+      String reason =
+          last.getFailure().getErrno() == ErrorCode.EINTR.code()
+              ? "interrupted: run the command again to free the rest"
+              : TreeJobHandle.reason(last.getFailure());
+      failed.add(new JsonObject().with("name", name).with("reason", reason));
+      System.err.println(
+          TerminalEscaper.escape("curvefs: cannot delete snapshot '" + name + "': " + reason));
+    } else {
+      deleted.add(name);
+      if (!json) {
+        System.out.println(TerminalEscaper.escape("deleted snapshot '" + name + "'"));
+      }
+    }
+  }
+
+  private void printJson() {
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("deleted", deleted)
+              .with("failed", failed)
+              .with("entries", entries)
+              .with("seconds", (System.nanoTime() - begun) / 1e9));
+    }
+  }
+}

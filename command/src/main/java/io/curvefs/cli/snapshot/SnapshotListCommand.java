@@ -1,0 +1,93 @@
+package io.curvefs.cli.snapshot;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.SnapshotDirectory;
+import io.curvefs.proto.SnapshotInfo;
+import java.io.IOException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Lists the snapshots of a tree. Starts no job, so it also works on a read-only mount. */
+@Command(
+    name = "list",
+    description = "List the snapshots of a directory, oldest first.",
+    footerHeading = "%nExample:%n",
+    footer = "  curvefs snapshot list /mnt/train/imagenet")
+public final class SnapshotListCommand implements Callable<Integer> {
+  @Parameters(paramLabel = "DIR", description = "Directory in a mount. It need not exist any more.")
+  private String directory;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
+    List<JsonObject> objects = new ArrayList<>();
+    TextTable table = new TextTable("NAME", "CREATED", "UID", "FILES", "SIZE", "PATH");
+    for (SnapshotInfo info : read(source)) {
+      String name = FileNameCodec.of(info.getName());
+      String path = FileNameCodec.of(source.snapshot(name));
+      long creator = Integer.toUnsignedLong(info.getCreator());
+      objects.add(
+          new JsonObject()
+              .with("name", name)
+              .with("path", path)
+              .with("created", TimeFormat.instant(info.getTime()).toString())
+              .with("creator_uid", creator)
+              .with("files", info.getFiles())
+              .with("directories", info.getDirectories())
+              .with("bytes", info.getBytes()));
+      table.row(
+          TerminalEscaper.escape(name),
+          TimeFormat.LOCAL.format(TimeFormat.instant(info.getTime())),
+          creator,
+          info.getFiles(),
+          ByteSize.text(info.getBytes()),
+          TerminalEscaper.escape(path));
+    }
+    if (json) {
+      JsonOutput.print(objects);
+    } else if (objects.isEmpty()) {
+      System.out.println(TerminalEscaper.escape(directory) + " has no snapshots");
+    } else {
+      System.out.print(table);
+    }
+    return 0;
+  }
+
+  private List<SnapshotInfo> read(SnapshotSource source) throws IOException {
+    List<SnapshotInfo> found = new ArrayList<>();
+    try (DirectoryStream<Path> entries = Files.newDirectoryStream(source.snapshots())) {
+      for (Path entry : entries) {
+        if (!Files.isSymbolicLink(entry)) {
+          SnapshotInfo info = TreeJobHandle.snapshotInfo(entry);
+          if (FileNameCodec.of(info.getName()).equals(FileNameCodec.of(entry.getFileName()))) {
+            found.add(info);
+          }
+        }
+      }
+    } catch (NoSuchFileException e) {
+      if (!Files.isDirectory(source.tree())) {
+        throw new IOException(directory + ": no such directory, and no snapshots of one", e);
+      }
+    }
+    found.sort(SnapshotDirectory.OLDEST_FIRST);
+    return found;
+  }
+}

@@ -1,0 +1,70 @@
+package io.curvefs.cli.snapshot;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.SnapshotLayout;
+import io.curvefs.error.ErrorCodeException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Objects;
+
+/**
+ * The tree that a command names, which need not exist any more.
+ *
+ * @param parent the directory in which jobs are started
+ * @param name the tree's name in {@code parent}; empty if {@code parent} is the tree and the root
+ *     of its mount
+ */
+record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name) {
+  /** Resolves a DIR argument, following symbolic links. */
+  static SnapshotSource of(String argument) throws IOException {
+    if (argument.isEmpty()) {
+      throw new IOException("the path is empty");
+    }
+    Path tree = FileNameCodec.path(argument).toAbsolutePath();
+    try {
+      tree = tree.toRealPath();
+    } catch (NoSuchFileException e) {
+      tree = Objects.requireNonNull(tree.getParent()).toRealPath().resolve(tree.getFileName());
+    }
+    boolean isRoot =
+        tree.getParent() == null || (Files.exists(tree) && MountTable.isMountPoint(tree));
+    Path parent = isRoot ? tree : Objects.requireNonNull(tree.getParent());
+    return new SnapshotSource(
+        MountTable.containing(parent)
+            .orElseThrow(() -> new IOException(argument + " is not in a CurveFS mount")),
+        parent,
+        isRoot ? ByteString.EMPTY : bytes(FileNameCodec.of(tree.getFileName())));
+  }
+
+  /** Like {@link #of}, but also accepts the directory that holds the snapshots. */
+  static SnapshotSource ofTreeOrSnapshots(String argument) throws IOException {
+    SnapshotSource given = of(argument);
+    ByteString suffix = bytes(SnapshotLayout.SUFFIX);
+    return given.name.endsWith(suffix) && !Files.exists(given.snapshots())
+        ? new SnapshotSource(
+            given.mount, given.parent, given.name.substring(0, given.name.size() - suffix.size()))
+        : given;
+  }
+
+  static ByteString bytes(String name) {
+    return ByteString.copyFrom(FileNameCodec.bytes(name));
+  }
+
+  Path tree() {
+    return name.isEmpty() ? parent : parent.resolve(FileNameCodec.path(FileNameCodec.of(name)));
+  }
+
+  /** Returns the directory that holds the snapshots. */
+  Path snapshots() {
+    return parent.resolve(FileNameCodec.path(FileNameCodec.of(name) + SnapshotLayout.SUFFIX));
+  }
+
+  Path snapshot(String snapshotName) throws ErrorCodeException {
+    SnapshotLayout.requireValidName(bytes(snapshotName));
+    return snapshots().resolve(FileNameCodec.path(snapshotName));
+  }
+}
