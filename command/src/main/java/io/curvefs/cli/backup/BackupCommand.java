@@ -1,6 +1,7 @@
 package io.curvefs.cli.backup;
 
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -9,13 +10,21 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.backup.BackupWriter;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ObjectHold;
 import java.io.BufferedOutputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Path;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -41,6 +50,13 @@ public final class BackupCommand extends MetaServerRequestCommand {
       description = "Backup file. Keep it on a disk that the metaservers do not use.")
   private Path file;
 
+  @Option(
+      names = "--no-hold",
+      description =
+          "Do not keep the backup's objects when their files are deleted or overwritten."
+              + " Leaves the cluster's format version unchanged.")
+  private boolean noHold;
+
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
@@ -51,10 +67,14 @@ public final class BackupCommand extends MetaServerRequestCommand {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
       try (AdminClient client = connect();
-          MetadataSnapshot cut = MetadataSnapshot.take(client)) {
-        saved = write(cut, whole.partial());
+          BackupHolds holds = hold(client)) {
+        try (MetadataSnapshot cut = MetadataSnapshot.take(client)) {
+          saved = write(cut, holds, whole.partial());
+        }
+        holds.verify();
+        whole.publish();
+        holds.complete();
       }
-      whole.publish();
       printSummary(whole.target(), saved);
       if (CompressionFormat.ofName(file).isPresent()) {
         System.err.println("curvefs: warning: " + file + " is not compressed, despite its name");
@@ -63,7 +83,31 @@ public final class BackupCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static BackupSummary write(MetadataSnapshot cut, Path partial) throws IOException {
+  private BackupHolds hold(AdminClient client) throws IOException {
+    BackupHolds.CoordinatorCall coordinator =
+        request -> client.callCoordinator(request, AdminClient.DEFAULT_TIMEOUT);
+    List<FileSystem> held =
+        client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT).stream()
+            .map(FileSystemStatus::getFileSystem)
+            .filter(
+                one -> !noHold && !one.hasVolumeStorage() && UnownedBucketMarker.of(one) == null)
+            .toList();
+    try {
+      return BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, held);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_STATE) {
+        throw e;
+      }
+      System.err.println(
+          "curvefs: warning: not all metaservers run this version, so the backup cannot"
+              + " restore files that are deleted or overwritten later: upgrade them,"
+              + " or pass --no-hold");
+      return BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, List.of());
+    }
+  }
+
+  private static BackupSummary write(MetadataSnapshot cut, BackupHolds holds, Path partial)
+      throws IOException {
     try (FileOutputStream out = new FileOutputStream(partial.toFile());
         OutputStream buffered = new BufferedOutputStream(out, BUFFER_BYTES);
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("backup", cut.estimatedRows())) {
@@ -71,6 +115,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
       cut.read(
           (group, rows) -> {
             writer.add(group, rows);
+            holds.observe(group, rows);
 
             bar.show(writer.rows(), "rows, " + ByteSize.text(writer.bytes()));
           });
