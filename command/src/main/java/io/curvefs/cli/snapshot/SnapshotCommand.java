@@ -9,6 +9,7 @@ import picocli.CommandLine.Command;
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       SnapshotListCommand.class,
+      SnapshotDiffCommand.class,
       SnapshotDeleteCommand.class,
     })
 public final class SnapshotCommand {}

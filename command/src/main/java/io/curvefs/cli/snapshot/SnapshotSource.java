@@ -2,6 +2,7 @@ package io.curvefs.cli.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.SnapshotLayout;
 import io.curvefs.error.ErrorCodeException;
@@ -61,6 +62,26 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
   /** Returns the directory that holds the snapshots. */
   Path snapshots() {
     return parent.resolve(FileNameCodec.path(FileNameCodec.of(name) + SnapshotLayout.SUFFIX));
+  }
+
+  Path existingSnapshot(String snapshotName) throws IOException {
+    Path top = snapshot(snapshotName);
+    if (!TreeJobHandle.snapshotInfo(top).getName().equals(bytes(snapshotName))) {
+      throw new IOException(
+          "%s has no snapshot '%s': see 'curvefs snapshot list'"
+              .formatted(FileNameCodec.of(tree()), snapshotName));
+    }
+    return top;
+  }
+
+  /** Returns the ticket with which a request names a snapshot. */
+  String ticket(String snapshotName) throws IOException {
+    String ticket = TreeJobHandle.ticket(existingSnapshot(snapshotName));
+    if (ticket == null) {
+      throw new IOException(
+          "the mount cannot identify this process: run the command on the mount's host");
+    }
+    return ticket;
   }
 
   Path snapshot(String snapshotName) throws ErrorCodeException {

@@ -36,6 +36,9 @@ public record JobCaller(
   private static final int CAP_MKNOD = 27;
   private static final int CAP_SETFCAP = 31;
 
+  /** A bit that Linux does not use; see {@link #withOwnerOverride}. */
+  private static final int OWNER_OVERRIDE = 63;
+
   private static final int SETUID = 04000;
   private static final int SETGID = 02000;
   private static final int STICKY = 01000;
@@ -45,6 +48,11 @@ public record JobCaller(
   @Override
   public boolean isInGroup(int group) {
     return group == gid || (groups != null && groups.contains(group));
+  }
+
+  /** Returns this caller with all access to its own inodes, which it could get with chmod(2). */
+  public JobCaller withOwnerOverride() {
+    return new JobCaller(uid, gid, groups, capabilities | (1L << OWNER_OVERRIDE), acls);
   }
 
   private boolean has(int capability) {
@@ -69,7 +77,7 @@ public record JobCaller(
       return true;
     }
     if (owner == uid) {
-      return ((mode >> 6) & access) == access;
+      return has(OWNER_OVERRIDE) || ((mode >> 6) & access) == access;
     }
     boolean groupGrants = ((mode >> 3) & access) == access;
     if (acls && !extras.getAcl().isEmpty() && (mode & GROUP_BITS) != 0) {

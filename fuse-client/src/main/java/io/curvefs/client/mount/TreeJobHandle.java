@@ -14,6 +14,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -67,7 +68,13 @@ public final class TreeJobHandle implements AutoCloseable {
     TreeJobHandle job = new TreeJobHandle(channel(directory), id);
     boolean started = false;
     try {
-      started = job.channel.set(TreeJobs.START + id, request.toByteArray(), Errno.EOPNOTSUPP);
+      byte[] bytes = request.toByteArray();
+      if (TreeJobs.isReadOnly(request)) {
+        String name = TreeJobs.START_READING + id + "." + Base64.getEncoder().encodeToString(bytes);
+        started = job.channel.find(name, Errno.EOPNOTSUPP, Errno.ENODATA) != null;
+      } else {
+        started = job.channel.set(TreeJobs.START + id, bytes, Errno.EOPNOTSUPP);
+      }
     } finally {
       if (!started) {
         job.descriptor.close();
@@ -144,7 +151,9 @@ public final class TreeJobHandle implements AutoCloseable {
   public void cancel() {
     if (!done) {
       try {
-        channel.set(TreeJobs.CANCEL + id, new byte[0]);
+        if (!channel.set(TreeJobs.CANCEL + id, new byte[0], Errno.EROFS)) {
+          channel.get(TreeJobs.CANCEL + id);
+        }
       } catch (IOException ignored) {
         // the job or the mount has already ended
       }

@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
@@ -37,6 +38,17 @@ public final class SnapshotLayout {
           ErrorCode.EINVAL,
           "invalid snapshot name: use 1 to 255 bytes without slashes, control characters or a leading dot");
     }
+  }
+
+  /**
+   * Whether snapshots leave out an entry of a live tree: a nested snapshot, the top's own snapshot
+   * directory, or the temporary directory of a restore.
+   */
+  static boolean isExcluded(ByteString name, Inode inode, boolean inTop) {
+    return inode.getType() == FileType.DIRECTORY
+        && (inode.getExtras().hasSnapshot()
+            || (inTop && name.toStringUtf8().equals(SUFFIX))
+            || name.toStringUtf8().startsWith(RestoreStaging.PREFIX));
   }
 
   /** Returns the mark for the copy of an inode. */

@@ -21,6 +21,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BooleanSupplier;
+import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -55,6 +56,9 @@ public final class TreeJobContext {
   private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
   private volatile boolean cancelled;
   private volatile boolean done;
+
+  /** Set for a {@link #step}: adds to the counters of the whole job. */
+  private volatile @Nullable ObjLongConsumer<String> outerCounts;
 
   /**
    * Creates the context of a job that no command polls.
@@ -106,6 +110,26 @@ public final class TreeJobContext {
     }
   }
 
+  /**
+   * Returns the context for a part of this job that must be complete: it fails instead of skipping
+   * an entry. Its tasks have ended when it returns, so this job can clean up after it.
+   *
+   * @param countPrefix distinguishes its counters among those of this job
+   */
+  TreeJobContext step(String countPrefix, InodeId start) {
+    return asStep(countPrefix, new TreeJobContext(caller, start, workers, this::isCancelled));
+  }
+
+  /** Like {@link #step}, but it runs to its end even if this job is cancelled. */
+  TreeJobContext uncancellableStep(String countPrefix, JobCaller credentials, InodeId start) {
+    return asStep(countPrefix, new TreeJobContext(credentials, start, workers));
+  }
+
+  private TreeJobContext asStep(String countPrefix, TreeJobContext step) {
+    step.outerCounts = (name, delta) -> count(countPrefix.concat(name), delta);
+    return step;
+  }
+
   public JobCaller caller() {
     return caller;
   }
@@ -137,6 +161,10 @@ public final class TreeJobContext {
   /** Adds to a counter that the command displays. */
   public void count(String name, long delta) {
     counts.computeIfAbsent(name, absent -> new LongAdder()).add(delta);
+    ObjLongConsumer<String> outer = outerCounts;
+    if (outer != null) {
+      outer.accept(name, delta);
+    }
   }
 
   /**
@@ -145,6 +173,10 @@ public final class TreeJobContext {
    * @param detail empty if the error code says everything
    */
   public void skip(ByteString path, ErrorCode code, String detail) {
+    if (outerCounts != null) {
+      fail(new TreeJobException(path, code, detail));
+      return;
+    }
     count(SKIPPED, 1);
     unreported.offer(shortened(new TreeJobException(path, code, detail).problem()));
   }

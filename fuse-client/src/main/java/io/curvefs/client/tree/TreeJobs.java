@@ -8,6 +8,7 @@ import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -18,6 +19,7 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
@@ -34,10 +36,16 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Set on a directory, to a {@code TreeRequest}. */
   public static final String START = TREE_PREFIX + "start.";
 
+  /**
+   * Like {@link #START}, for a job that changes nothing on a read-only mount, where attributes can
+   * only be read. The id is followed by a dot and the request in Base64.
+   */
+  public static final String START_READING = TREE_PREFIX + "read.";
+
   /** Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. */
   public static final String INPUT = TREE_PREFIX + "input.";
 
-  /** Set to anything. */
+  /** Set to anything, or read on a read-only mount. */
   public static final String CANCEL = TREE_PREFIX + "cancel.";
 
   /** Returns a {@code TreeStatus}. The job is forgotten once that says it is done. */
@@ -175,6 +183,13 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
       case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
+      case DIFF_SNAPSHOT ->
+          new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));
+      case RESTORE_SNAPSHOT ->
+          new SnapshotRestoreJob(
+              mount,
+              redeem(request.getRestoreSnapshot().getSnapshot()),
+              request.getRestoreSnapshot().getName());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -207,6 +222,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     if (name.startsWith(LOCATIONS)) {
       return locations(name.substring(LOCATIONS.length())).toByteString();
+    }
+    if (name.startsWith(START_READING)) {
+      startReading(caller, inode, name.substring(START_READING.length()));
+      return ByteString.EMPTY;
+    }
+    if (name.startsWith(CANCEL)) {
+      find(caller, name.substring(CANCEL.length())).context.cancel();
+      return ByteString.EMPTY;
     }
     if (!name.startsWith(STATUS)) {
       return null;
@@ -255,7 +278,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws ErrorCodeException {
     if (name.startsWith(START)) {
-      start(caller, inode, name.substring(START.length()), value);
+      start(caller, inode, name.substring(START.length()), value, !readOnly);
     } else if (name.startsWith(CANCEL)) {
       find(caller, name.substring(CANCEL.length())).context.cancel();
     } else if (name.startsWith(INPUT)) {
@@ -281,16 +304,38 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return job;
   }
 
-  private void start(CallerCredentials caller, InodeId directory, String id, ByteString value)
+  /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
+  public static boolean isReadOnly(TreeRequest request) {
+    return request.hasDiffSnapshot();
+  }
+
+  private void startReading(CallerCredentials caller, InodeId directory, String idAndRequest)
       throws ErrorCodeException {
-    if (readOnly) {
-      throw new ErrorCodeException(ErrorCode.EROFS);
+    int dot = idAndRequest.indexOf('.');
+    if (dot < 0) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
     }
+    ByteString request;
+    try {
+      request = ByteString.copyFrom(Base64.getDecoder().decode(idAndRequest.substring(dot + 1)));
+    } catch (IllegalArgumentException e) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    // The caller may have come through a read-only bind mount of a writable mount.
+    start(caller, directory, idAndRequest.substring(0, dot), request, false);
+  }
+
+  private void start(
+      CallerCredentials caller, InodeId directory, String id, ByteString value, boolean mayWrite)
+      throws ErrorCodeException {
     TreeRequest request;
     try {
       request = TreeRequest.parseFrom(value);
     } catch (InvalidProtocolBufferException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    if (!mayWrite && !isReadOnly(request)) {
+      throw new ErrorCodeException(ErrorCode.EROFS);
     }
     if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
       throw new ErrorCodeException(ErrorCode.EINVAL);

@@ -1,0 +1,65 @@
+package io.curvefs.cli.snapshot;
+
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.proto.TreeRequest;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Lists the differences between a snapshot and another snapshot or the live tree. */
+@Command(
+    name = "diff",
+    description = {
+      "List the changes since a snapshot, without reading any data.",
+      "Each line has a letter and a path: A added, D removed, M modified, P only permissions, owner,"
+          + " modification time or extended attributes changed. Directories end with a slash."
+    },
+    footerHeading = "%nExamples:%n",
+    footer = {
+      "  curvefs snapshot diff /mnt/train/imagenet v2 v3",
+      "  curvefs snapshot diff /mnt/train/imagenet v3"
+    })
+public final class SnapshotDiffCommand implements Callable<Integer> {
+  @Parameters(index = "0", paramLabel = "DIR", description = "Directory in a mount.")
+  private String directory;
+
+  @Parameters(index = "1", paramLabel = "OLD", description = "Name of a snapshot.")
+  private String older;
+
+  @Parameters(
+      index = "2",
+      arity = "0..1",
+      paramLabel = "NEW",
+      description = "Name of another snapshot. Default: the live tree")
+  private @Nullable String newer;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "8",
+      description = "Number of batches of files compared in parallel. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    TreeJobRunner.requireThreads(threads);
+    SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+    request.getDiffSnapshotBuilder().setSnapshot(source.ticket(older));
+    Path other = newer == null ? source.tree() : source.existingSnapshot(newer);
+    try (TreeJobHandle job = TreeJobHandle.start(other, request.build());
+        ProgressLine progress = new ProgressLine()) {
+      DiffReport report = new DiffReport(other, json, progress, job::cancel);
+      return report.finish(TreeJobRunner.await(job, report));
+    }
+  }
+}
