@@ -1,6 +1,7 @@
 package io.curvefs.client.file;
 
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.InlineBlock;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.List;
@@ -27,6 +28,12 @@ public interface SliceUploader {
    * @param length the bytes to read, from 1 to the size of a chunk
    */
   SliceUpload upload(InputStream data, int length) throws IOException;
+
+  /**
+   * Starts uploading an inline block under its own key, as its Raft group would. Can be repeated.
+   * Blocks while the write buffer is full.
+   */
+  CompletableFuture<Void> upload(InlineBlock block) throws IOException;
 
   /** Returns the first of several consecutive new slice ids, for data that is stored already. */
   long reserveSliceIds(int count) throws IOException;

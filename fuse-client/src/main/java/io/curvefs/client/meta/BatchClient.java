@@ -33,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  * tree evicts nothing. Mutations are applied exactly once and require {@link
  * MetaClient#supportsBatches}. Thread-safe.
  */
-public final class BatchClient {
+public final class BatchClient implements TreeReader {
   /**
    * The entries and bytes that a sender should put in one batch. Other clients' changes wait while
    * a Raft group applies a batch.
@@ -147,7 +147,7 @@ public final class BatchClient {
     return meta.reads().read(directory, ReadRequest.newBuilder().setListDirectory(list));
   }
 
-  /** Like {@link #list}, without any inodes. */
+  @Override
   public ReadReply names(InodeId directory, ByteString after, int max) throws ErrorCodeException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
@@ -155,7 +155,17 @@ public final class BatchClient {
         .read(directory, ReadRequest.newBuilder().setListDirectory(list.setNamesOnly(true)));
   }
 
-  /** Reads the inodes that exist with their chunks, in no particular order. */
+  @Override
+  public List<ByteString> xattrNames(InodeId inode) throws ErrorCodeException {
+    return meta.reads().xattrNames(inode);
+  }
+
+  @Override
+  public ByteString xattr(InodeId inode, ByteString name) throws ErrorCodeException {
+    return meta.reads().xattr(inode, name);
+  }
+
+  @Override
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
     List<InodeContents> found = new ArrayList<>(ids.size());

@@ -3,18 +3,15 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.ShareChunks;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -29,7 +26,8 @@ import org.jspecify.annotations.Nullable;
  * Clones some entries of one directory, other than subdirectories. It reads the sources, marks
  * their chunks as shared, creates the copies, and reads the sources again. The objects are known
  * not to have been deleted in between only if the source still references them; any other copy is
- * removed and retried. Single use.
+ * removed and retried. A snapshot needs no second read, because its hold protects the objects.
+ * Single use.
  */
 final class CloneBatch {
   private static final int ATTEMPTS_MAX = 10;
@@ -39,11 +37,9 @@ final class CloneBatch {
 
   private static final String KEEPS_CHANGING = "it is being overwritten: clone it again later";
 
-  private final TreeServices mount;
-  private final BatchClient batches;
+  private final CloneMode mode;
   private final TreeJobContext job;
   private final HardLinkTable hardLinks;
-  private final int defaultGroup;
   private final CloneDirectory directory;
   private final List<BatchEntry> entries = new ArrayList<>();
 
@@ -74,22 +70,11 @@ final class CloneBatch {
 
   private record PlannedCopy(BatchEntry entry, CloneTemplate template) {}
 
-  /**
-   * Creates an empty batch.
-   *
-   * @param defaultGroup see {@link JobCaller#groupIn}
-   */
   CloneBatch(
-      TreeServices mount,
-      TreeJobContext job,
-      HardLinkTable hardLinks,
-      int defaultGroup,
-      CloneDirectory directory) {
-    this.mount = mount;
-    this.batches = mount.namespace().batches();
+      CloneMode mode, TreeJobContext job, HardLinkTable hardLinks, CloneDirectory directory) {
+    this.mode = mode;
     this.job = job;
     this.hardLinks = hardLinks;
-    this.defaultGroup = defaultGroup;
     this.directory = directory;
   }
 
@@ -113,8 +98,7 @@ final class CloneBatch {
       for (int attempt = 0; attempt < ATTEMPTS_MAX && !pending.isEmpty(); attempt++) {
         job.checkCancelled();
         List<PlannedCopy> copies = plan(pending);
-        awaitUploads(copies);
-        share(copies);
+        mode.share(copies.stream().map(copy -> copy.template.source()).toList());
         pending = verify(create(keepEarlierCopies(copies), attributes));
       }
       pending.forEach(entry -> skip(entry, ErrorCode.EAGAIN, KEEPS_CHANGING));
@@ -126,14 +110,14 @@ final class CloneBatch {
       link(link);
     }
     if (attributes != null && !directoryIsFinal) {
-      batches.create(newBatch().setDirectory(attributes).build());
+      mode.destination().batches().create(newBatch().setDirectory(attributes).build());
     }
   }
 
   private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
     Map<Long, InodeContents> byId = new HashMap<>(2 * ids.size());
-    batches.contents(ids, xattrs).forEach(found -> byId.put(found.getInode().getId(), found));
+    mode.source().contents(ids, xattrs).forEach(found -> byId.put(found.getInode().getId(), found));
     return byId;
   }
 
@@ -141,7 +125,9 @@ final class CloneBatch {
   private List<PlannedCopy> plan(List<BatchEntry> pending) throws IOException {
     List<InodeId> ids = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
-      mount.vfs().trees().drain(entry.source); // only committed data can be shared
+      if (mode.isLive()) {
+        mode.trees().drain(entry.source); // only committed data can be shared
+      }
       ids.add(entry.source);
     }
     Map<Long, InodeContents> sources = read(ids, true);
@@ -156,10 +142,7 @@ final class CloneBatch {
         links.add(entry);
       } else {
         copies.add(
-            new PlannedCopy(
-                entry,
-                CloneTemplate.of(
-                    entry.name, withoutAppends(entry, source), job.caller(), defaultGroup)));
+            new PlannedCopy(entry, mode.template(entry.name, withoutAppends(entry, source))));
       }
     }
     return copies;
@@ -201,39 +184,6 @@ final class CloneBatch {
       entry.claim = hardLinks.claim(source);
     }
     return entry.claim != null && !entry.claim.isFirst();
-  }
-
-  /** An inline block can be read only through its own inode, so it must not be shared. */
-  private void awaitUploads(List<PlannedCopy> copies) throws IOException {
-    List<InodeId> sources = new ArrayList<>();
-    for (PlannedCopy copy : copies) {
-      InodeContents source = copy.template.source();
-      if (source.getChunksOmitted()
-          || !InlineBlockDrain.candidates(source.getChunksList()).isEmpty()) {
-        sources.add(copy.entry.source);
-      }
-    }
-    for (InlineBlockDrain drain : batches.drains(sources)) {
-      while (!drain.awaitRound()) {
-        job.checkCancelled();
-      }
-    }
-  }
-
-  private void share(List<PlannedCopy> copies) throws ErrorCodeException {
-    List<ShareChunks> unshared = new ArrayList<>();
-    for (PlannedCopy copy : copies) {
-      ShareChunks.Builder share = ShareChunks.newBuilder().setInode(copy.entry.source.value());
-      for (IndexedChunk chunk : copy.template.source().getChunksList()) {
-        if (!chunk.getChunk().getShared()) {
-          share.addIndexes(chunk.getIndex());
-        }
-      }
-      if (share.getIndexesCount() > 0) {
-        unshared.add(share.build());
-      }
-    }
-    batches.share(unshared);
   }
 
   /**
@@ -278,7 +228,9 @@ final class CloneBatch {
       if (attributes != null && end == copies.size() && links.isEmpty()) {
         batch.setDirectory(attributes);
       }
-      long id = Objects.requireNonNull(mount.vfs().trees().create(batch.build())).value();
+      long id =
+          Objects.requireNonNull(mode.trees().create(mode.destination().batches(), batch.build()))
+              .value();
       directoryIsFinal = batch.hasDirectory();
       for (PlannedCopy copy : copies.subList(first, end)) {
         copy.entry.copy = new InodeId(id++);
@@ -295,7 +247,7 @@ final class CloneBatch {
   private List<BatchEntry> verify(List<PlannedCopy> copies) throws IOException {
     List<InodeId> withData = new ArrayList<>(copies.size());
     for (PlannedCopy copy : copies) {
-      if (copy.template.entry().getChunksCount() > 0) {
+      if (mode.isLive() && copy.template.entry().getChunksCount() > 0) {
         withData.add(copy.entry.source);
       }
     }
@@ -305,10 +257,10 @@ final class CloneBatch {
     for (PlannedCopy copy : copies) {
       InodeContents source =
           sources.getOrDefault(copy.entry.source.value(), InodeContents.getDefaultInstance());
-      if (!copy.template.isBackedBy(source)) {
+      if (mode.isLive() && !copy.template.isBackedBy(source)) {
         // The trash must not keep references to deleted objects.
         long id = Objects.requireNonNull(copy.entry.copy).value();
-        mount.namespace().setAttributes(SetAttributes.newBuilder().setInode(id).setLength(0));
+        mode.destination().setAttributes(SetAttributes.newBuilder().setInode(id).setLength(0));
         removeCopy(copy.entry);
         retry.add(copy.entry);
       } else if (copy.template.isComplete()) {
@@ -329,7 +281,7 @@ final class CloneBatch {
 
   /** Adds what did not fit in the batch. Removes the copy if that fails. */
   private void complete(PlannedCopy copy) throws IOException {
-    LargeInodeCloner cloner = new LargeInodeCloner(mount, job);
+    LargeInodeCloner cloner = new LargeInodeCloner(mode);
     InodeId id = Objects.requireNonNull(copy.entry.copy);
     try {
       cloner.copyXattrs(copy.template, id);
@@ -359,15 +311,15 @@ final class CloneBatch {
       return;
     }
     directoryIsFinal = false;
-    mount.namespace().mutator().link(target, directory.id(), entry.name);
+    mode.destination().mutator().link(target, directory.id(), entry.name);
     job.count(CloneCounts.OTHERS, 1);
   }
 
   private void removeCopy(BatchEntry entry) throws ErrorCodeException {
     if (entry.copy != null) {
       directoryIsFinal = false;
-      mount.namespace().mutator().unlink(directory.id(), entry.name);
-      mount.vfs().trees().invalidateKernelEntry(directory.id(), entry.name);
+      mode.destination().mutator().unlink(directory.id(), entry.name);
+      mode.trees().invalidateKernelEntry(directory.id(), entry.name);
       entry.copy = null;
     }
   }

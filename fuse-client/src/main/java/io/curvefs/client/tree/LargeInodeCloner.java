@@ -1,7 +1,6 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -13,10 +12,7 @@ import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 
 /** Copies the chunks and extended attributes that are too many for a batch. Thread-safe. */
-record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
-  /** How often a range is retried because its source was overwritten or compacted. */
-  private static final int ATTEMPTS_MAX = 10;
-
+record LargeInodeCloner(CloneMode mode) {
   private static final int OWNER_ONLY = 0600;
 
   /** Returns the entry with which a file starts: empty and private if its data follows later. */
@@ -36,31 +32,14 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
    * @throws ErrorCodeException ENOENT if the source was deleted; EOPNOTSUPP if it keeps changing
    */
   long cloneData(CloneTemplate template, InodeId copy) throws IOException {
-    InodeId source = new InodeId(template.source().getInode().getId());
-    long end = template.source().getInode().getLength(); // a log may grow faster than it is cloned
-    long length = 0;
-    int attempts = 0;
-    for (long cloned = -1; cloned != 0 && length < end; ) {
-      job.checkCancelled();
-      try {
-        cloned = mount.vfs().trees().cloneRange(source, copy, length, end);
-        length += cloned;
-        attempts = 0;
-      } catch (ErrorCodeException e) {
-        if (e.errorCode() != ErrorCode.EOPNOTSUPP || ++attempts == ATTEMPTS_MAX) {
-          throw e;
-        }
-      }
-    }
+    long length = mode.cloneData(template.source().getInode(), copy);
     Inode inode = template.entry().getInode();
     ByteString capability = inode.getExtras().getCapability();
     if (!capability.isEmpty()) {
-      mount
-          .namespace()
+      mode.destination()
           .setAcl(SetRights.newBuilder().setInode(copy.value()).setCapability(capability));
     }
-    mount
-        .namespace()
+    mode.destination()
         .setAttributes(
             SetAttributes.newBuilder()
                 .setInode(copy.value())
@@ -76,12 +55,11 @@ record LargeInodeCloner(TreeServices mount, TreeJobContext job) {
     }
     Inode original = template.source().getInode();
     InodeId source = new InodeId(original.getId());
-    MetaClient meta = mount.namespace().meta();
-    for (ByteString name : meta.reads().xattrNames(source)) {
+    for (ByteString name : mode.source().xattrNames(source)) {
       try {
-        if (CloneTemplate.mayCopy(job.caller(), original, name)) {
+        if (mode.copiesXattr(original, name)) {
           SetXattr.Builder set = SetXattr.newBuilder().setInode(copy.value()).setName(name);
-          mount.namespace().setXattr(set.setValue(meta.reads().xattr(source, name)));
+          mode.destination().setXattr(set.setValue(mode.source().xattr(source, name)));
         }
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENODATA) { // otherwise it was just removed

@@ -30,7 +30,7 @@ import java.util.Set;
  */
 public final class FileCloner {
   /** The limit for one call: 1 GiB. */
-  private static final int CHUNKS_MAX = 16;
+  public static final int CHUNKS_MAX = 16;
 
   /** How often a clone waits for the source's inline blocks before the data is copied instead. */
   private static final int DRAIN_ROUNDS_MAX = 10;
@@ -156,7 +156,8 @@ public final class FileCloner {
         .toList();
   }
 
-  private static CommitExtents.Builder commit(ReadReply chunks, long begin, long end) {
+  /** Returns the commit that gives a copy the visible extents in a range of its source. */
+  public static CommitExtents.Builder commit(ReadReply chunks, long begin, long end) {
     CommitExtents.Builder commit = CommitExtents.newBuilder().setLength(end).setShared(true);
     for (IndexedChunk chunk : chunks.getChunksList()) {
       long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;

@@ -455,6 +455,13 @@ final class OpenFiles {
     }
   }
 
+  /** See {@link TreeSupport#drainAll}. */
+  int drainAll() throws IOException {
+    int failed = data.flushAll().size();
+    data.awaitVisible();
+    return failed;
+  }
+
   @Nullable SliceUploader sliceUploader() {
     return data.sliceUploader();
   }

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
+import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
@@ -76,9 +77,15 @@ public final class TreeSupport {
    */
   @CanIgnoreReturnValue
   public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
+    return create(namespace.batches(), batch);
+  }
+
+  /** Like {@link #create(CreateBatch)}, through another client, such as that of a snapshot job. */
+  public @Nullable InodeId create(BatchClient batches, CreateBatch batch)
+      throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
     if (!quotas.covers(parent)) {
-      return namespace.batches().create(batch);
+      return batches.create(batch);
     }
     long bytes = 0;
     for (NewEntry entry : batch.getEntriesList()) {
@@ -87,8 +94,22 @@ public final class TreeSupport {
     }
     synchronized (quotaLock) {
       quotas.chargeCreate(parent, bytes, batch.getEntriesCount());
-      return namespace.batches().create(batch);
+      return batches.create(batch);
     }
+  }
+
+  /** Charges an empty inode that the caller is about to create to the quotas. */
+  public void chargeInode(InodeId parent) throws ErrorCodeException {
+    quotas.chargeCreate(parent, 0, 1);
+  }
+
+  /**
+   * Blocks until all data written to this mount so far is committed.
+   *
+   * @return the number of files that could not be written
+   */
+  public int drainAll() throws IOException {
+    return files.drainAll();
   }
 
   /** See {@link io.curvefs.client.file.FileIoProvider#sliceUploader}. */

@@ -9,6 +9,7 @@ import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.InlineBlock;
 import io.curvefs.slice.ChunkLayout;
 import java.io.EOFException;
 import java.io.IOException;
@@ -42,6 +43,13 @@ final class ObjectSliceUploader implements SliceUploader {
       throw e;
     }
     return upload(slice, length, puts);
+  }
+
+  @Override
+  public CompletableFuture<Void> upload(InlineBlock block) throws IOException {
+    int length = block.getData().size();
+    return put(
+        new SliceBlockId(block.getSlice(), 0, length), read(block.getData().newInput(), length));
   }
 
   @Override
