@@ -31,6 +31,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -65,7 +66,7 @@ public final class TreeChunkCompactor {
   private static final long COUNTER_MAX = 0xFFFF_FFFFL;
 
   public enum ChunkOutcome {
-    /** Already compact. */
+    /** Already compact, or part of a snapshot, which is only ever materialized. */
     COMPACT,
     /** Rewritten, or would be in a dry run. */
     REWRITTEN,
@@ -214,11 +215,17 @@ public final class TreeChunkCompactor {
       throws IOException {
     List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
     files += regular.size();
-    reads.chunks(regular, (file, chunk) -> consider(file, chunk, line));
+    Set<Long> inSnapshots = new HashSet<>();
+    regular.stream()
+        .filter(file -> file.getExtras().hasSnapshot())
+        .forEach(file -> inSnapshots.add(file.getId()));
+    reads.chunks(
+        regular, (file, chunk) -> consider(file, inSnapshots.contains(file.value()), chunk, line));
   }
 
   private void consider(
       InodeId file,
+      boolean isInSnapshot,
       IndexedChunk chunk,
       ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
       throws IOException {
@@ -236,7 +243,7 @@ public final class TreeChunkCompactor {
     ChunkCompactionResult expected =
         new ChunkCompactionResult(
             ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, imported, null);
-    if (!dropsImported && now.equals(least)) {
+    if (!dropsImported && (isInSnapshot || now.equals(least))) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
     } else if (!dropsImported && needsCopy && chunk.getChunk().getShared() && !options.clones) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
@@ -249,7 +256,8 @@ public final class TreeChunkCompactor {
               .setIndex(chunk.getIndex())
               .addAllBefore(extents)
               .addAllAfter(dropsImported ? List.of() : ImportedExtents.underlay(extents));
-      line.add(() -> rewrite(changing, replace, compacted, expected));
+      NamespaceClient client = isInSnapshot ? changing.forSnapshotJob() : changing;
+      line.add(() -> rewrite(client, replace, compacted, expected));
     }
   }
 

@@ -12,7 +12,12 @@ import java.util.function.LongConsumer;
  * @param source its name in messages
  */
 public record DumpFile(
-    String source, Path file, DumpHeader header, DumpTotals totals, DumpObjectReferences objects) {
+    String source,
+    Path file,
+    DumpHeader header,
+    DumpTotals totals,
+    DumpObjectReferences objects,
+    boolean hasSnapshots) {
   @FunctionalInterface
   public interface EntryConsumer {
     void accept(DumpEntry entry) throws IOException;
@@ -28,7 +33,12 @@ public record DumpFile(
     DumpObjectReferences.ObjectCollector objects = new DumpObjectReferences.ObjectCollector();
     DumpReader read = read(source, file, objects::add, progress);
     return new DumpFile(
-        source, file, read.header(), read.totals(), objects.end(read.header().nextSession()));
+        source,
+        file,
+        read.header(),
+        read.totals(),
+        objects.end(read.header().nextSession()),
+        read.hasSnapshots());
   }
 
   private static DumpReader read(

@@ -11,6 +11,7 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
@@ -179,7 +180,24 @@ final class DumpLineParser {
     if (json.has("imported")) {
       extras.setImported(new DumpLineParser(json.path("imported")).importRecord());
     }
+    if (json.has("snapshot")) {
+      extras.setSnapshot(new DumpLineParser(json.path("snapshot")).snapshotMark());
+    }
     return extras.build();
+  }
+
+  private SnapshotMark snapshotMark() {
+    SnapshotMark.Builder mark = SnapshotMark.newBuilder();
+    if (json.has("name")) {
+      mark.getInfoBuilder()
+          .setName(bytes("name"))
+          .setTime(time("time"))
+          .setCreator((int) number("creator_uid", UNSIGNED_MAX))
+          .setFiles(number("files", Long.MAX_VALUE))
+          .setDirectories(number("directories", Long.MAX_VALUE))
+          .setBytes(number("length_bytes", Long.MAX_VALUE));
+    }
+    return mark.build();
   }
 
   private ImportRecord importRecord() {

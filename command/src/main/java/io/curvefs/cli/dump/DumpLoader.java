@@ -12,10 +12,12 @@ import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -164,6 +166,9 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
         throw new IOException("another load ran at the same time");
       }
       SliceIdReuseGuard.require(client, made, dump.objects());
+      if (dump.hasSnapshots()) {
+        requireSnapshotSupport(made);
+      }
       for (DumpedSource source : dump.header().sources()) {
         SourceRegistryClient.put(client, name, source.toSource());
       }
@@ -177,6 +182,20 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
           ("%s; '%s' is not loaded and no object was changed: load it again, or run"
                   + " 'curvefs fs delete %s'")
               .formatted(e.getMessage(), name, name),
+          e);
+    }
+  }
+
+  /** Raises the format version to 7, as any change of holds does. There is no hold 0 to cancel. */
+  private void requireSnapshotSupport(FileSystem fileSystem) throws IOException {
+    HoldChange.Builder change =
+        HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setCancel(0);
+    try {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setChangeHolds(change), CommandTimeouts.LONG);
+    } catch (IOException e) {
+      throw new IOException(
+          "the dump has snapshots, which need metaservers with format version 7: " + e.getMessage(),
           e);
     }
   }

@@ -61,6 +61,7 @@ public final class DumpTreeImporter {
   private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
 
   private final NamespaceClient namespace;
+  private final NamespaceClient snapshots;
   private final DumpObjectReferences objects;
   private final ExecutorService threads;
   private final Semaphore stepPermits = new Semaphore(STEPS_MAX);
@@ -105,6 +106,7 @@ public final class DumpTreeImporter {
 
   private DumpTreeImporter(MetaClient meta, DumpObjectReferences objects, ExecutorService threads) {
     this.namespace = new NamespaceClient(meta, UNCACHED);
+    this.snapshots = namespace.forSnapshotJob();
     this.objects = objects;
     this.threads = threads;
   }
@@ -139,7 +141,7 @@ public final class DumpTreeImporter {
     } else if (entry instanceof DumpEntry.XattrEntry xattr) {
       PendingInode node = inodeStack.element();
       SetXattr.Builder set = SetXattr.newBuilder().setName(xattr.name()).setValue(xattr.value());
-      schedule(node, () -> namespace.setXattr(set.setInode(node.inode())));
+      schedule(node, () -> clientFor(node.node).setXattr(set.setInode(node.inode())));
     }
   }
 
@@ -164,7 +166,9 @@ public final class DumpTreeImporter {
         Objects.requireNonNull(linked.remove(link.target()), "checked by the reader");
     file.steps = CompletableFuture.allOf(file.steps, parent.id);
     schedule(
-        file, () -> namespace.mutator().link(file.id.join(), parent.id.join(), link.lastName()));
+        file,
+        () ->
+            clientFor(file.node).mutator().link(file.id.join(), parent.id.join(), link.lastName()));
     parent.steps = CompletableFuture.allOf(parent.steps, file.steps);
     file.namesLeft--;
     leave(file);
@@ -187,9 +191,10 @@ public final class DumpTreeImporter {
     }
   }
 
-  /** The import record does not count, because every commit carries it. */
+  /** Ignores the import record and the snapshot mark, which commits and creates carry. */
   private static boolean hasExtrasToSet(Inode inode) {
-    return inode.getExtras().toBuilder().clearImported().build().getSerializedSize() > 0;
+    return inode.getExtras().toBuilder().clearImported().clearSnapshot().build().getSerializedSize()
+        > 0;
   }
 
   private void end() throws IOException {
@@ -258,7 +263,14 @@ public final class DumpTreeImporter {
             .setGid(inode.getGid())
             .setRdev(inode.getRdev())
             .setSymlinkTarget(inode.getSymlinkTarget());
-    return namespace.mutator().create(create).id();
+    if (inode.getExtras().hasSnapshot()) {
+      create.setSnapshot(inode.getExtras().getSnapshot());
+    }
+    return clientFor(node).mutator().create(create).id();
+  }
+
+  private NamespaceClient clientFor(DumpEntry.InodeEntry node) {
+    return node.inode().getExtras().hasSnapshot() ? snapshots : namespace;
   }
 
   /** Publishes the inode's ID, after setting its quota so that its children are charged to it. */
@@ -279,7 +291,7 @@ public final class DumpTreeImporter {
       }
       chunk.addExtents(piece.extent());
     }
-    namespace.commit(commit, attributes(file).clearMtime().build());
+    clientFor(file.node).commit(commit, attributes(file).clearMtime().build());
   }
 
   private CommitExtents.Builder commit(PendingInode file) {
@@ -316,11 +328,12 @@ public final class DumpTreeImporter {
   private void finish(PendingInode node) throws ErrorCodeException {
     Inode inode = node.node.inode();
     InodeExtras extras = inode.getExtras();
+    NamespaceClient client = clientFor(node.node);
     if (!node.hasExtents && (inode.getLength() > 0 || keepsImportRecord(inode))) {
-      namespace.commit(commit(node));
+      client.commit(commit(node));
     }
     for (FileSpan span : extras.getPromisedList()) {
-      namespace.preallocate(
+      client.preallocate(
           Promise.newBuilder()
               .setInode(node.inode())
               .setSpan(span)
@@ -328,7 +341,7 @@ public final class DumpTreeImporter {
     }
     if (extras.getAcl().size() + extras.getDefaultAcl().size() + extras.getCapability().size()
         > 0) {
-      namespace.setAcl(
+      client.setAcl(
           SetRights.newBuilder()
               .setInode(node.inode())
               .setAcl(extras.getAcl())
@@ -339,6 +352,6 @@ public final class DumpTreeImporter {
     if (node.node.path().equals(DumpEntry.ROOT)) {
       last.setUid(inode.getUid()).setGid(inode.getGid());
     }
-    namespace.setAttributes(last.build(), inode.getCtime());
+    client.setAttributes(last.build(), inode.getCtime());
   }
 }

@@ -9,6 +9,8 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.SnapshotInfo;
+import io.curvefs.proto.SnapshotMark;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -187,6 +189,24 @@ public final class DumpWriter {
               .raw("modified", record.getModified())
               .raw("materialized", record.getMaterialized()));
     }
+    if (extras.hasSnapshot()) {
+      line.raw("snapshot", snapshot(extras.getSnapshot()));
+    }
+  }
+
+  /** Omits the source's id and versions, which a load does not preserve. */
+  private static JsonLineBuilder snapshot(SnapshotMark mark) {
+    if (!mark.hasInfo()) {
+      return new JsonLineBuilder();
+    }
+    SnapshotInfo info = mark.getInfo();
+    return new JsonLineBuilder()
+        .bytes("name", info.getName())
+        .text("time", DumpTextCodec.of(info.getTime()))
+        .raw("creator_uid", Integer.toUnsignedLong(info.getCreator()))
+        .raw("files", info.getFiles())
+        .raw("directories", info.getDirectories())
+        .raw("length_bytes", info.getBytes());
   }
 
   /** Joins the string forms of the converted elements, which must be valid JSON. */

@@ -105,6 +105,10 @@ public final class NamespaceClient {
     return new NamespaceClient(this, new MutationChannel(meta.mutations(), true));
   }
 
+  public boolean isForSnapshotJob() {
+    return changes.isSnapshotJob();
+  }
+
   public MetaClient meta() {
     return meta;
   }

@@ -52,6 +52,7 @@ public final class RemoveJob implements TreeJob {
   private final BatchRemover remover;
   private final RemoveTree request;
   private final BiConsumer<InodeId, List<NamedInode>> onRemoved;
+  private boolean deletesSnapshots;
 
   /**
    * Creates the job.
@@ -66,6 +67,12 @@ public final class RemoveJob implements TreeJob {
     this.remover = namespace.remover();
     this.request = request;
     this.onRemoved = onRemoved;
+  }
+
+  /** Also deletes the snapshots in the tree, whoever owns them. By default they stay. */
+  public RemoveJob withSnapshots() {
+    deletesSnapshots = true;
+    return this;
   }
 
   @Override
@@ -224,7 +231,7 @@ public final class RemoveJob implements TreeJob {
     }
 
     /** Lists a page, queues its subdirectories and the next page, and returns its other entries. */
-    private List<DirectoryEntry> list(Cursor<Directory> page) throws ErrorCodeException {
+    private List<DirectoryEntry> list(Cursor<Directory> page) throws IOException {
       job.checkCancelled();
       Directory directory = page.directory();
       ReadReply reply = listIfAllowed(job, directory, page.after());
@@ -260,7 +267,7 @@ public final class RemoveJob implements TreeJob {
 
   /** Returns a page, or null if the directory is gone or the caller may not see its entries. */
   private @Nullable ReadReply listIfAllowed(
-      TreeJobContext job, Directory directory, ByteString after) throws ErrorCodeException {
+      TreeJobContext job, Directory directory, ByteString after) throws IOException {
     Directory parent = Objects.requireNonNull(directory.parent);
     ReadReply reply;
     try {
@@ -278,6 +285,21 @@ public final class RemoveJob implements TreeJob {
       return null;
     }
     directory.inode = inode;
+    if (inode.getExtras().hasSnapshot() && !namespace.isForSnapshotJob()) {
+      if (deletesSnapshots && !parent.inode.getExtras().hasSnapshot()) {
+        new SnapshotDirectory(namespace, null, job.caller(), parent.id).remove(job, directory.name);
+        directory.isGone = true;
+      } else {
+        directory.stays = true;
+        keep(
+            job,
+            parent,
+            directory.name,
+            ErrorCode.EROFS,
+            "snapshots are read-only: use 'curvefs snapshot delete'");
+      }
+      return null;
+    }
     if (reply.getEntriesCount() > 0
         && !job.caller().may(inode, JobCaller.READ | JobCaller.SEARCH)) {
       directory.stays = true;

@@ -299,7 +299,8 @@ public final class SnapshotDirectory {
   }
 
   /** Returns false if another job has taken the tree first. */
-  private boolean remove(TreeJobContext job, ByteString name) throws IOException {
+  @CanIgnoreReturnValue
+  boolean remove(TreeJobContext job, ByteString name) throws IOException {
     job.checkCancelled();
     try (StagingName staging = StagingName.reserve(namespace, id, SnapshotLayout.STAGING_PREFIX)) {
       try {
