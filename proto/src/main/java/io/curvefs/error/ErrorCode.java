@@ -84,6 +84,8 @@ public enum ErrorCode {
   SPACE_HELD_OPEN(1020, "no space left, except in deleted files that are still open"),
   /** The leader accepts no inline blocks now: the sender must upload them and commit again. */
   INLINE_DECLINED(1021, "small writes are not accepted now"),
+  /** The rows or the hold of a view are gone: start again with a new view. */
+  VIEW_LOST(1030, "the consistent view was lost"),
   /** The metaserver is not, or is no longer, a member of the cluster. */
   NO_MEMBER(1040, "not a metaserver of the cluster"),
   /** Authentication is enabled, and the client presented no token for this cluster. */

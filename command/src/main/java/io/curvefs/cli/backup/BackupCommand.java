@@ -13,6 +13,7 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.backup.BackupWriter;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.proto.BackupHeader;
@@ -68,7 +69,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
       BackupSummary saved;
       try (AdminClient client = connect();
           BackupHolds holds = hold(client)) {
-        try (MetadataSnapshot cut = MetadataSnapshot.take(client)) {
+        try (MetadataSnapshot cut = ManualViews.take(client)) {
           saved = write(cut, holds, whole.partial());
         }
         holds.verify();

@@ -1,7 +1,7 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.cli.backup.AtomicFileReplacement;
-import io.curvefs.cli.backup.MetadataSnapshot;
+import io.curvefs.cli.backup.ManualViews;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.inspect.SessionlessFileSystemReader;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
@@ -17,6 +17,7 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.proto.BackupHeader;
@@ -142,7 +143,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       throws IOException {
     BackupHeader snapshotHeader;
     Duration held;
-    try (MetadataSnapshot cut = MetadataSnapshot.take(client);
+    try (MetadataSnapshot cut = ManualViews.take(client);
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
       snapshotHeader = cut.header();
       held = cut.writePause();

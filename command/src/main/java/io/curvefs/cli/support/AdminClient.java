@@ -5,8 +5,6 @@ import io.curvefs.client.mount.KnownClusters;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.proto.BackupReply;
-import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -169,19 +167,13 @@ public final class AdminClient implements AutoCloseable {
     return responses;
   }
 
-  /** Sends a backup request to the leader of any group, asynchronously. */
-  public CompletableFuture<BackupReply> backup(
-      RaftGroupId group, BackupRequest request, Duration timeout) {
-    return call(group, RpcMethod.BACKUP, request, BackupReply.class, timeout);
+  public RpcClient rpc() {
+    return rpc;
   }
 
-  /**
-   * Like {@link #backup(RaftGroupId, BackupRequest, Duration)}, but to one server and without
-   * retries.
-   */
-  public CompletableFuture<BackupReply> backup(
-      HostPort server, BackupRequest request, Duration timeout) {
-    return rpc.call(server, RpcMethod.BACKUP, request, BackupReply.class, timeout);
+  /** Returns the client for group leaders, which knows the groups of the last {@link #route}. */
+  public LeaderClient leaders() {
+    return leaders;
   }
 
   /** Requests a server's identity, asynchronously. */

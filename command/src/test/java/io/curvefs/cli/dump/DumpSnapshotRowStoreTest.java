@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
-import io.curvefs.cli.backup.MetadataSnapshot;
 import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.Chunk;

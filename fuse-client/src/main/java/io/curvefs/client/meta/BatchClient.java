@@ -45,7 +45,7 @@ public final class BatchClient implements TreeReader {
   /** One batch is replicated while the previous one is applied. */
   private static final int IN_FLIGHT_PER_GROUP = 2;
 
-  private static final int IDS_PER_REQUEST = 1024;
+  static final int IDS_PER_REQUEST = 1024;
 
   private final MetaClient meta;
   private final MutationChannel changes;
@@ -168,15 +168,29 @@ public final class BatchClient implements TreeReader {
   @Override
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
-    List<InodeContents> found = new ArrayList<>(ids.size());
-    for (Map.Entry<RaftGroupId, List<Long>> group : meta.reads().byGroup(ids).entrySet()) {
+    return contents(
+        meta.reads().byGroup(ids),
+        xattrs,
+        (group, get) -> meta.reads().read(group, ReadRequest.newBuilder().setGetContents(get), 0));
+  }
+
+  /** Sends one request to the live rows of a group, or to a view of them. */
+  @FunctionalInterface
+  interface ContentsCall {
+    ReadReply send(RaftGroupId group, GetContents.Builder get) throws ErrorCodeException;
+  }
+
+  static List<InodeContents> contents(
+      Map<RaftGroupId, List<Long>> ids, boolean xattrs, ContentsCall call)
+      throws ErrorCodeException {
+    List<InodeContents> found = new ArrayList<>();
+    for (Map.Entry<RaftGroupId, List<Long>> group : ids.entrySet()) {
       List<Long> left = group.getValue();
       Collections.sort(left);
       while (!left.isEmpty()) {
         List<Long> some = left.subList(0, Math.min(left.size(), IDS_PER_REQUEST));
         GetContents.Builder get = GetContents.newBuilder().addAllIds(some).setXattrs(xattrs);
-        ReadReply reply =
-            meta.reads().read(group.getKey(), ReadRequest.newBuilder().setGetContents(get), 0);
+        ReadReply reply = call.send(group.getKey(), get);
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
           throw new ErrorCodeException(
               ErrorCode.EIO,

@@ -62,6 +62,7 @@ public final class MetaClient implements AutoCloseable {
   private final BlockReservationClient space;
   private final TrashClient trash;
   private final QuotaClient quotas;
+  private final TreeView.Connection views;
   private final Duration operationTimeout;
   private final MountState state;
 
@@ -129,6 +130,7 @@ public final class MetaClient implements AutoCloseable {
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.trash = new TrashClient(this);
     this.quotas = new QuotaClient(this);
+    this.views = new TreeView.Connection(rpc, leaders, routes, reads, timer);
   }
 
   /**
@@ -341,6 +343,10 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the client for the trash, which retains removed files for a limited time. */
   public TrashClient trash() {
     return trash;
+  }
+
+  TreeView.Connection views() {
+    return views;
   }
 
   public QuotaClient quotas() {

@@ -1,18 +1,20 @@
 package io.curvefs.metaserver.backup;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
-import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
-import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
-import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Target;
+import io.curvefs.proto.ViewRead;
 import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -37,11 +39,12 @@ public final class BackupService implements AutoCloseable {
   /** Maximum time that a group is paused, during which client writes wait. */
   public static final Duration HELD_MAX = Duration.ofSeconds(10);
 
-  /** A snapshot that is not read for this long is released. */
-  private static final Duration IDLE_MAX = Duration.ofMinutes(2);
+  /** Per group and purpose, so that no purpose can crowd out another. */
+  static final int BACKUPS_MAX = 16;
 
-  private static final int BYTES_PER_RESPONSE = 1 << 20;
-  private static final byte[] ALL = new byte[0];
+  /** Above the coordinator's limit, because the view of a dead mount outlasts its hold. */
+  private static final int SNAPSHOTS_MAX = 256;
+
   private static final Logger log = LoggerFactory.getLogger(BackupService.class);
 
   private final ServerInfo self;
@@ -49,7 +52,15 @@ public final class BackupService implements AutoCloseable {
   private final Executor readers;
   private final LongSupplier nanoTime;
   private final ScheduledExecutorService timer;
-  private final Map<RaftGroupId, GroupBackupSnapshot> snapshots = new ConcurrentHashMap<>();
+  private final Map<ViewKey, GroupView> views = new ConcurrentHashMap<>();
+
+  private record ViewKey(RaftGroupId group, long number) {}
+
+  /** Reads rows, which it must not use after returning. */
+  @FunctionalInterface
+  public interface Read<R, T> {
+    T apply(R rows) throws ErrorCodeException;
+  }
 
   /**
    * Creates the service.
@@ -73,18 +84,23 @@ public final class BackupService implements AutoCloseable {
   }
 
   public CompletableFuture<BackupReply> handle(BackupRequest request) {
-    RaftGroupId group = new RaftGroupId(request.getGroup());
+    ViewKey key = new ViewKey(new RaftGroupId(request.getGroup()), request.getNumber());
     try {
       return switch (request.getKindCase()) {
-        case HOLD -> hold(group, request.getNumber()).frozen;
-        case GO_ON -> find(group, request.getNumber()).resume();
-        case READ -> {
-          GroupBackupSnapshot snapshot = find(group, request.getNumber());
-          byte[] after = request.getRead().getAfter().toByteArray();
-          yield CompletableFuture.supplyAsync(() -> snapshot.read(after), readers);
+        case PROBE ->
+            leader(key.group).readBarrier().thenApply(passed -> BackupReply.getDefaultInstance());
+        case HOLD ->
+            hold(key, request.getHold())
+                .frozen
+                .thenApply(reply -> reply.toBuilder().setServer(self).build());
+        case GO_ON -> find(key).resume();
+        case READ -> submit(find(key), rows -> GroupView.page(rows, request.getRead()));
+        case RESOLVE -> {
+          GroupView view = find(key);
+          yield submit(view, rows -> view.resolve(rows, request.getResolve()));
         }
         case DONE -> {
-          end(find(group, request.getNumber()));
+          end(key, find(key));
           yield CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
         }
         case KIND_NOT_SET ->
@@ -96,179 +112,112 @@ public final class BackupService implements AutoCloseable {
     }
   }
 
-  private GroupBackupSnapshot hold(RaftGroupId group, long number)
-      throws ErrorCodeException, NotLeaderException {
+  /** Serves a mount's request to a view of its file system, also on a former leader. */
+  public CompletableFuture<ReadReply> handle(
+      Target target, ViewRead request, Read<NamespaceRows, ReadReply> read) {
+    ViewKey key = new ViewKey(new RaftGroupId(target.getGroup()), request.getId());
+    try {
+      GroupView view = find(key);
+      NamespaceRows namespace = view.namespace(target.getFileSystem());
+      if (request.hasRenew()) {
+        view.renew();
+      } else if (request.hasRelease()) {
+        end(key, view);
+      } else {
+        return submit(view, pinned -> read.apply(namespace));
+      }
+      return CompletableFuture.completedFuture(ReadReply.getDefaultInstance());
+    } catch (ErrorCodeException e) {
+      return RpcErrors.failed(e);
+    }
+  }
+
+  private <T> CompletableFuture<T> submit(GroupView view, Read<RowSnapshot, T> read) {
+    return CompletableFuture.completedFuture(view)
+        .thenApplyAsync(
+            queued -> {
+              try {
+                return queued.read(read);
+              } catch (ErrorCodeException e) {
+                throw new CompletionException(e);
+              }
+            },
+            readers);
+  }
+
+  private RaftGroupReplica<?> leader(RaftGroupId group) throws NotLeaderException {
     RaftGroupReplica<?> raft = groups.apply(group);
     if (raft == null || raft.leaderTerm() < 0) {
       throw new NotLeaderException(null);
     }
-    GroupBackupSnapshot fresh = new GroupBackupSnapshot(group, number, raft);
-    GroupBackupSnapshot present = snapshots.putIfAbsent(group, fresh);
-    if (present == null) {
-      fresh.begin();
-      return fresh;
+    return raft;
+  }
+
+  private synchronized GroupView hold(ViewKey key, BackupHold hold)
+      throws ErrorCodeException, NotLeaderException {
+    RaftGroupReplica<?> raft = leader(key.group);
+    GroupView present = views.get(key);
+    if (present != null) {
+      return present; // retried request
     }
-    if (present.number != number) {
+    requireRoom(key.group, hold.getPurpose());
+    long millis = hold.getPauseMillisMax();
+    Duration pauseMax =
+        millis > 0 && millis < HELD_MAX.toMillis() ? Duration.ofMillis(millis) : HELD_MAX;
+    GroupView view = GroupView.begin(raft, hold.getPurpose(), pauseMax, nanoTime);
+    views.put(key, view);
+    view.frozen.whenComplete(
+        (reply, failure) -> {
+          if (failure != null) {
+            views.remove(key, view);
+          }
+        });
+    timer.schedule(this::expireAbandoned, pauseMax.toNanos(), TimeUnit.NANOSECONDS);
+    return view;
+  }
+
+  private void requireRoom(RaftGroupId group, BackupHold.Purpose purpose)
+      throws ErrorCodeException {
+    boolean isSnapshot = purpose == BackupHold.Purpose.SNAPSHOT;
+    long open =
+        views.entrySet().stream()
+            .filter(view -> view.getKey().group.equals(group) && view.getValue().purpose == purpose)
+            .count();
+    if (open >= (isSnapshot ? SNAPSHOTS_MAX : BACKUPS_MAX)) {
       throw new ErrorCodeException(
           ErrorCode.IN_USE,
-          "another 'curvefs backup' is running, or was killed less than two minutes ago");
+          "%s other %s are running, or were killed less than two minutes ago: try again later"
+              .formatted(open, isSnapshot ? "snapshots" : "backups or dumps"));
     }
-    return present; // retried request
   }
 
-  private GroupBackupSnapshot find(RaftGroupId group, long number) throws ErrorCodeException {
-    GroupBackupSnapshot snapshot = snapshots.get(group);
-    if (snapshot == null || snapshot.number != number) {
-      throw expiredError(group);
+  private GroupView find(ViewKey key) throws ErrorCodeException {
+    GroupView view = views.get(key);
+    if (view == null) {
+      throw GroupView.lost(key.group);
     }
-    return snapshot;
+    return view;
   }
 
-  private static ErrorCodeException expiredError(RaftGroupId group) {
-    return new ErrorCodeException(
-        ErrorCode.WRONG_STATE,
-        "group " + group + " timed out waiting for the backup: run the backup again");
-  }
-
-  private void end(GroupBackupSnapshot snapshot) {
-    snapshot.free(); // first, because the next backup pauses the same group
-    snapshots.remove(snapshot.group, snapshot);
-    // no effect if the snapshot was already taken
-    snapshot.frozen.completeExceptionally(expiredError(snapshot.group));
+  private void end(ViewKey key, GroupView view) {
+    view.close();
+    views.remove(key, view);
   }
 
   private void expireAbandoned() {
-    for (GroupBackupSnapshot snapshot : snapshots.values()) {
-      if (snapshot.isExpired()) {
-        log.warn("backup of group {} abandoned: its client has stopped reading", snapshot.group);
-        end(snapshot);
-      }
-    }
+    views.forEach(
+        (key, view) -> {
+          if (view.isExpired()) {
+            log.warn(
+                "dropping a view of group {}: its backup or snapshot has timed out", key.group);
+            end(key, view);
+          }
+        });
   }
 
   @Override
   public void close() {
     timer.shutdownNow();
-    snapshots.values().forEach(this::end);
-  }
-
-  /** The snapshot of one Raft group for one backup. */
-  private final class GroupBackupSnapshot {
-    final RaftGroupId group;
-    final long number;
-    final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
-    private final RaftGroupReplica<?> raft;
-
-    @GuardedBy("this")
-    private boolean isHeld = true;
-
-    @GuardedBy("this")
-    private boolean hasEnded;
-
-    @GuardedBy("this")
-    private long lastRequestAt = nanoTime.getAsLong();
-
-    /** The Raft term in which the snapshot was taken. */
-    @GuardedBy("this")
-    private long term;
-
-    @GuardedBy("this")
-    private @Nullable RowSnapshot rows;
-
-    GroupBackupSnapshot(RaftGroupId group, long number, RaftGroupReplica<?> raft) {
-      this.group = group;
-      this.number = number;
-      this.raft = raft;
-    }
-
-    void begin() {
-      raft.pauseProposals()
-          .whenComplete(
-              (drained, failure) -> {
-                try {
-                  frozen.complete(freeze());
-                } catch (ErrorCodeException | NotLeaderException | RuntimeException e) {
-                  frozen.completeExceptionally(e);
-                  end(this);
-                }
-              });
-    }
-
-    private synchronized BackupReply freeze() throws ErrorCodeException, NotLeaderException {
-      if (hasEnded) {
-        throw expiredError(group);
-      }
-      term = raft.leaderTerm();
-      if (term < 0) {
-        throw new NotLeaderException(null);
-      }
-      rows = raft.freezeRows();
-      return BackupReply.newBuilder()
-          .setServer(self)
-          .setTerm(term)
-          .setRowsAbout(raft.storeStats().rows())
-          .build();
-    }
-
-    /**
-     * Resumes the group. Fails if another server may have become leader, and changed rows, before
-     * all groups were paused.
-     */
-    CompletableFuture<BackupReply> resume() {
-      return raft.readBarrier()
-          .thenCompose(
-              passed -> {
-                synchronized (this) {
-                  if (hasEnded || raft.leaderTerm() != term) {
-                    return CompletableFuture.failedFuture(expiredError(group));
-                  }
-                  lastRequestAt = nanoTime.getAsLong();
-                  unpause();
-                  return CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
-                }
-              });
-    }
-
-    @GuardedBy("this")
-    private void unpause() {
-      if (isHeld) {
-        isHeld = false;
-        raft.resumeProposals();
-      }
-    }
-
-    synchronized boolean isExpired() {
-      Duration timeout = isHeld ? HELD_MAX : IDLE_MAX;
-      return nanoTime.getAsLong() - lastRequestAt > timeout.toNanos();
-    }
-
-    synchronized BackupReply read(byte[] from) {
-      if (rows == null) {
-        throw new CompletionException(expiredError(group));
-      }
-      BackupReply.Builder reply = BackupReply.newBuilder();
-      byte[] after = from.length == 0 ? null : from;
-      int bytes = 0;
-      // One scan, because each seek reads a block of every level and snapshots bypass the cache.
-      for (Row row : rows.scan(ALL, after, Integer.MAX_VALUE, BYTES_PER_RESPONSE)) {
-        reply.addRows(
-            BackupRow.newBuilder()
-                .setKey(ByteString.copyFrom(row.key()))
-                .setValue(ByteString.copyFrom(row.value())));
-        bytes += row.key().length + row.value().length;
-      }
-      reply.setLast(bytes < BYTES_PER_RESPONSE);
-      lastRequestAt = nanoTime.getAsLong();
-      return reply.build();
-    }
-
-    synchronized void free() {
-      hasEnded = true;
-      unpause();
-      if (rows != null) {
-        rows.close();
-        rows = null;
-      }
-    }
+    views.forEach(this::end);
   }
 }

@@ -1,7 +1,6 @@
 /**
  * Metaserver backups: a consistent online snapshot of all Raft groups, the backup file format, and
- * data directories restored from it. Distinguishes rows only by table; independent of clients and
- * the network.
+ * data directories restored from it. Independent of clients and of the coordinator's state.
  */
 @NullMarked
 package io.curvefs.metaserver.backup;

@@ -45,6 +45,8 @@ final class CoordinatorAccessPolicy {
       case CLOSE_SESSION -> mayClose(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE -> mayChange(grant, request.getPutSource().getFileSystem(), tables);
       case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
+      case VIEW ->
+          !grant.getReadOnly() && GrantChecks.covers(grant, request.getView().getFileSystem());
       case LIST_BLOCK_GROUPS ->
           GrantChecks.covers(grant, request.getListBlockGroups().getFileSystem());
       case LIST_CACHE_CLUSTERS, LIST_TOKENS -> grant.getFileSystem() == 0;

@@ -47,6 +47,7 @@ public final class CoordinatorService {
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
   private final HoldService holds;
+  private final ViewService views;
   private final ImportSourceRequestHandler sources;
   private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
@@ -68,6 +69,7 @@ public final class CoordinatorService {
       BalanceStepExecutor balance,
       ReplicaMover moves,
       ServerDrainer leaving,
+      ViewService views,
       Supplier<@Nullable ClusterKey> key) {
     this.tokens = new TokenService(coordinator, key);
     this.rotation = new KeyRotationHandler(coordinator, tokens);
@@ -83,6 +85,7 @@ public final class CoordinatorService {
     this.sources = new ImportSourceRequestHandler(coordinator);
     this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
+    this.views = views;
     this.limits = new BalanceLimitsHandler(coordinator);
   }
 
@@ -165,6 +168,7 @@ public final class CoordinatorService {
               tables -> smallWrites.set(leaderTerm, tables, request.getSetSmallWrites()));
       case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
+      case VIEW -> views.handle(leaderTerm, request.getView());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
       case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());

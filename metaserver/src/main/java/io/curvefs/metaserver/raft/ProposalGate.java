@@ -20,6 +20,10 @@ final class ProposalGate {
   @GuardedBy("this")
   private final Queue<QueuedProposal> waiting = new ArrayDeque<>();
 
+  /** Number of calls to {@link #close} without a matching {@link #open}. */
+  @GuardedBy("this")
+  private int pauses;
+
   /** Non-null while the gate is closed. Completes once no proposal is in flight. */
   @GuardedBy("this")
   private @Nullable CompletableFuture<@Nullable Void> drained;
@@ -63,11 +67,12 @@ final class ProposalGate {
   }
 
   /**
-   * Closes the gate until {@link #open}.
+   * Closes the gate until each caller has called {@link #open} once.
    *
    * @return a future that completes once all admitted proposals have an outcome
    */
   synchronized CompletableFuture<@Nullable Void> close() {
+    pauses++;
     if (drained == null) {
       drained = new CompletableFuture<>();
       if (inFlight == 0) {
@@ -78,6 +83,9 @@ final class ProposalGate {
   }
 
   synchronized void open() {
+    if (--pauses > 0) {
+      return;
+    }
     drained = null;
     while (!waiting.isEmpty()) { // ahead of any new proposal
       QueuedProposal next = waiting.remove();

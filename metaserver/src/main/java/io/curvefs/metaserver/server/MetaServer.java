@@ -7,6 +7,7 @@ import io.curvefs.metaserver.auth.ClusterKeyStore;
 import io.curvefs.metaserver.auth.RequestAuthorizer;
 import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
@@ -18,6 +19,7 @@ import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.SmallWritesJob;
+import io.curvefs.metaserver.coordinator.ViewService;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
@@ -44,6 +46,7 @@ import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
+import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
@@ -292,6 +295,13 @@ public final class MetaServer implements AutoCloseable {
                 RaftPortConnectivity::problem,
                 System::nanoTime,
                 scheduler("moves", 1)));
+    MetadataSnapshot.Source viewSource = new MetadataSnapshot.Source(rpc, leaders);
+    ViewService views =
+        new ViewService(
+            coordinator,
+            () -> MetadataSnapshot.take(viewSource, BackupHold.Purpose.SNAPSHOT),
+            System::nanoTime,
+            closeOnShutdown(pool("views", 1)));
     ServerDrainer leaving = new ServerDrainer(coordinator, moves);
     BalanceStepExecutor balance =
         closeOnShutdown(
@@ -304,7 +314,7 @@ public final class MetaServer implements AutoCloseable {
                 scheduler("balance", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(
-            coordinator, jobs, sessions, smallWrites, balance, moves, leaving, keys::key);
+            coordinator, jobs, sessions, smallWrites, balance, moves, leaving, views, keys::key);
     MaintenanceScheduler maintenance =
         closeOnShutdown(
             new MaintenanceScheduler(

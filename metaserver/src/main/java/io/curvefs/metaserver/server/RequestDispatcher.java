@@ -11,6 +11,7 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
+import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -79,6 +80,10 @@ record RequestDispatcher(
     return switch (method) {
       case READ -> {
         ReadRequest read = (ReadRequest) request;
+        if (read.hasView()) {
+          yield backups.handle(
+              read.getTarget(), read.getView(), rows -> ViewReader.read(rows, read.getView()));
+        }
         yield inGroup(
             read.getTarget(),
             group ->

@@ -74,14 +74,8 @@ final class DirectoryPageReader {
    */
   ReadReply read(NamespaceRows namespace, ListDirectory list, BooleanSupplier tryLease)
       throws ErrorCodeException {
-    Inode directory = namespace.inode(new InodeId(list.getInode()));
-    if (directory == null) {
-      throw new ErrorCodeException(ErrorCode.ENOENT);
-    }
-    if (directory.getType() != FileType.DIRECTORY) {
-      throw new ErrorCodeException(ErrorCode.ENOTDIR);
-    }
-    int limit = Math.max(1, Math.min(NamespaceReadService.ENTRIES_MAX, list.getLimit()));
+    Inode directory = directory(namespace, list);
+    int limit = limit(list);
     boolean namesOnly =
         list.getNamesOnly()
             || (list.getAttributesOptional()
@@ -124,6 +118,29 @@ final class DirectoryPageReader {
         new DirectoryVersion(namespace.fileSystem(), list.getInode(), directory.getVersion());
     return recentListings.merge(key, list.getAfter().isEmpty() ? 1 : 0, Integer::sum)
         > RECENT_LISTINGS_MAX;
+  }
+
+  /** Reads a page of names without the cache, which holds only live pages. */
+  static ReadReply names(NamespaceRows namespace, ListDirectory list) throws ErrorCodeException {
+    PageKey key =
+        new PageKey(namespace.fileSystem(), list.getInode(), list.getAfter(), limit(list), false);
+    return scan(namespace, directory(namespace, list), key);
+  }
+
+  private static Inode directory(NamespaceRows namespace, ListDirectory list)
+      throws ErrorCodeException {
+    Inode directory = namespace.inode(new InodeId(list.getInode()));
+    if (directory == null) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    if (directory.getType() != FileType.DIRECTORY) {
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
+    }
+    return directory;
+  }
+
+  private static int limit(ListDirectory list) {
+    return Math.max(1, Math.min(NamespaceReadService.ENTRIES_MAX, list.getLimit()));
   }
 
   private static ReadReply scan(NamespaceRows namespace, Inode directory, PageKey key) {

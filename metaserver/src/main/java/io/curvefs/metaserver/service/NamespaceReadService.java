@@ -27,9 +27,11 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInlineBlock;
+import io.curvefs.proto.GetXattr;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListXattrs;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.Open;
 import io.curvefs.proto.Partition;
@@ -211,18 +213,8 @@ record NamespaceReadService(
           yield new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
         }
       }
-      case GET_XATTR -> {
-        InodeId id = existing(namespace, request.getGetXattr().getInode());
-        byte[] value = namespace.xattr(id, request.getGetXattr().getName());
-        if (value == null) {
-          throw new ErrorCodeException(ErrorCode.ENODATA);
-        }
-        yield ReadReply.newBuilder().setValue(ByteString.copyFrom(value)).build();
-      }
-      case LIST_XATTRS -> {
-        InodeId id = existing(namespace, request.getListXattrs().getInode());
-        yield ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build();
-      }
+      case GET_XATTR -> xattr(namespace, request.getGetXattr());
+      case LIST_XATTRS -> xattrNames(namespace, request.getListXattrs());
       case GET_LOCKS ->
           ReadReply.newBuilder()
               .addAllLocks(
@@ -262,6 +254,7 @@ record NamespaceReadService(
           GET_DISCARDS,
           GET_LOST_REPLY,
           DRAIN_INLINE_BLOCKS,
+          VIEW,
           KIND_NOT_SET ->
           throw new ErrorCodeException(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the read request");
@@ -302,6 +295,7 @@ record NamespaceReadService(
           SCAN_CHUNKS,
           FIND_NAMES,
           GET_SHARED,
+          VIEW,
           KIND_NOT_SET ->
           List.of();
     };
@@ -350,8 +344,7 @@ record NamespaceReadService(
     return reply.build();
   }
 
-  private static ReadReply chunks(NamespaceRows namespace, GetChunks get)
-      throws ErrorCodeException {
+  static ReadReply chunks(NamespaceRows namespace, GetChunks get) throws ErrorCodeException {
     int count = Math.max(1, Math.min(CHUNKS_MAX, get.getCount()));
     InodeWithChunks found =
         readConsistently(
@@ -406,6 +399,19 @@ record NamespaceReadService(
     return reply
         .setHeldBytes(RetainedObjects.bytes(group.rows(), HoldKeys.retainedBytes(fileSystem)))
         .build();
+  }
+
+  static ReadReply xattr(NamespaceRows namespace, GetXattr get) throws ErrorCodeException {
+    byte[] value = namespace.xattr(existing(namespace, get.getInode()), get.getName());
+    if (value == null) {
+      throw new ErrorCodeException(ErrorCode.ENODATA);
+    }
+    return ReadReply.newBuilder().setValue(ByteString.copyFrom(value)).build();
+  }
+
+  static ReadReply xattrNames(NamespaceRows namespace, ListXattrs list) throws ErrorCodeException {
+    InodeId id = existing(namespace, list.getInode());
+    return ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build();
   }
 
   private static InodeId existing(NamespaceRows namespace, long id) throws ErrorCodeException {

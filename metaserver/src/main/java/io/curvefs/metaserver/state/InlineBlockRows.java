@@ -10,6 +10,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.QueuedUpload;
 import io.curvefs.proto.UploadQueueStart;
+import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -22,6 +23,13 @@ public record InlineBlockRows(RowView view, int fileSystem) {
   /** Returns the block, or null if it is not or no longer inline. */
   public @Nullable InlineBlock block(long inode, long slice) {
     return view.get(RowKeys.inlineBlock(fileSystem, inode, slice), InlineBlock.parser());
+  }
+
+  /** Returns the file's block with the next higher slice id, or null. */
+  public @Nullable InlineBlock next(long inode, long afterSlice) {
+    byte[] after = RowKeys.inlineBlock(fileSystem, inode, afterSlice);
+    List<RowView.Row> rows = view.scan(Arrays.copyOf(after, after.length - Long.BYTES), after, 1);
+    return rows.isEmpty() ? null : rows.get(0).parse(InlineBlock.parser());
   }
 
   /** Returns the uploads that entries after a log index have queued, oldest first. */

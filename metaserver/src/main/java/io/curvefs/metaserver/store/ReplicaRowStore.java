@@ -197,6 +197,16 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       this.options = new ReadOptions().setSnapshot(snapshot).setFillCache(fillCache);
     }
 
+    /** Returns false once the store has been closed or restored. */
+    public boolean isReadable() {
+      handleLock.readLock().lock();
+      try {
+        return db == frozen;
+      } finally {
+        handleLock.readLock().unlock();
+      }
+    }
+
     private RocksDB requireSameDb() {
       if (db != frozen) {
         throw new IllegalStateException("the store in " + directory + " was closed or restored");

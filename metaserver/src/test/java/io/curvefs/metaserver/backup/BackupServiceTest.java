@@ -100,8 +100,6 @@ class BackupServiceTest {
   @Test
   void a_group_goes_on_by_itself_when_nobody_asks_any_more() throws Exception {
     ask(request(7).setHold(BackupHold.getDefaultInstance()));
-    assertThatThrownBy(() -> ask(request(8).setHold(BackupHold.getDefaultInstance())))
-        .hasMessageContaining("another 'curvefs backup'");
     CompletableFuture<Outcome> waiting = admit(1);
     clock.addAndGet(BackupService.HELD_MAX.toNanos() + 1);
     waiting.get(SECONDS_MAX, TimeUnit.SECONDS);

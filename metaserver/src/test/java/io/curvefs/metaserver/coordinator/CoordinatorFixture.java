@@ -197,7 +197,21 @@ abstract class CoordinatorFixture {
             Executors.newSingleThreadScheduledExecutor());
     service =
         new CoordinatorService(
-            coordinator, fileSystems, sessions, smallWrites, balance, moves, leaving, () -> null);
+            coordinator,
+            fileSystems,
+            sessions,
+            smallWrites,
+            balance,
+            moves,
+            leaving,
+            new ViewService(
+                coordinator,
+                () -> {
+                  throw new IOException("this fixture has no data groups");
+                },
+                System::nanoTime,
+                Runnable::run),
+            () -> null);
     fileSystems.start();
     sessions.start();
     until(() -> coordinator.leaderTerm() != null && coordinator.tables().isFormed());

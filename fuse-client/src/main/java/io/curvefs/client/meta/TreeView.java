@@ -1,0 +1,309 @@
+package io.curvefs.client.meta;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GetChunks;
+import io.curvefs.proto.GetXattr;
+import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.ListXattrs;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.ViewGroup;
+import io.curvefs.proto.ViewInlineBlocks;
+import io.curvefs.proto.ViewRead;
+import io.curvefs.proto.ViewReply;
+import io.curvefs.proto.ViewRequest;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.rpc.ClusterIdTag;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.slice.InlineBlocks;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The file system as it was at one instant during {@link #open}, with a hold that keeps its objects
+ * in the bucket. Renews itself until it is closed. Thread-safe.
+ *
+ * <p>VIEW_LOST from any method means that the view is lost: discard what was built from it, and
+ * open another.
+ */
+public final class TreeView implements TreeReader, AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(TreeView.class);
+  private static final Duration OPEN_TIMEOUT = Duration.ofHours(1);
+  private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
+  private static final Duration UNREACHABLE_TIMEOUT = Duration.ofSeconds(5);
+  private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+  private static final int RENEW_SECONDS = 10;
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(10, 500);
+
+  private final Connection connection;
+  private final Cancellation cancellation;
+  private final long nonce;
+  private final ViewReply view;
+  private final Map<RaftGroupId, ViewGroup> groups = new HashMap<>();
+  private final Future<?> renewals;
+  private volatile boolean hasLapsed;
+
+  /** Called during waits, which it ends by throwing. */
+  @FunctionalInterface
+  public interface Cancellation {
+    void check() throws ErrorCodeException;
+  }
+
+  record Connection(
+      RpcClient rpc,
+      LeaderClient leaders,
+      MountRoutingTable routes,
+      MetadataReader reads,
+      ScheduledExecutorService timer) {
+    CompletableFuture<ViewReply> coordinate(ViewRequest.Builder request, Duration timeout) {
+      return leaders
+          .coordinate(
+              CoordinateRequest.newBuilder()
+                  .setCluster(ClusterIdTag.of(routes.cluster()))
+                  .setView(request.setFileSystem(routes.fileSystem().getId())),
+              timeout)
+          .thenApply(CoordinateReply::getView);
+    }
+  }
+
+  private TreeView(Connection connection, Cancellation cancellation, long nonce, ViewReply view) {
+    this.connection = connection;
+    this.cancellation = cancellation;
+    this.nonce = nonce;
+    this.view = view;
+    view.getGroupsList().forEach(group -> groups.put(new RaftGroupId(group.getGroup()), group));
+    this.renewals =
+        connection.timer.scheduleWithFixedDelay(
+            this::renew, RENEW_SECONDS, RENEW_SECONDS, TimeUnit.SECONDS);
+  }
+
+  /** Opens a view, waiting for its turn if many are requested. Needs write access. */
+  public static TreeView open(MetaClient meta, Cancellation cancellation)
+      throws ErrorCodeException {
+    Connection connection = meta.views();
+    long nonce = new SecureRandom().nextLong();
+    Deadline deadline = Deadline.in(OPEN_TIMEOUT);
+    String reason = "";
+    try {
+      for (int attempt = 0; !deadline.hasPassed(); attempt++) {
+        ViewReply reply =
+            RpcFutures.await(connection.coordinate(request(nonce).setOpen(true), REQUEST_TIMEOUT));
+        if (reply.getWaiting().isEmpty()) {
+          return new TreeView(connection, cancellation, nonce, reply);
+        }
+        if (!reason.equals(reply.getWaiting())) {
+          reason = reply.getWaiting();
+          log.info("a snapshot is waiting: {}", reason);
+        }
+        backOff(attempt, cancellation);
+      }
+      throw new ErrorCodeException(
+          ErrorCode.EAGAIN, "gave up after an hour, because " + reason + ": try again later");
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
+        throw new ErrorCodeException(
+            ErrorCode.EOPNOTSUPP, "the metaservers run a version without snapshots: upgrade them");
+      }
+      connection.coordinate(request(nonce).setClose(0), CLOSE_TIMEOUT);
+      throw e;
+    }
+  }
+
+  private static ViewRequest.Builder request(long nonce) {
+    return ViewRequest.newBuilder().setNonce(nonce);
+  }
+
+  private static void backOff(int attempt, Cancellation cancellation) throws ErrorCodeException {
+    long millis = BACKOFF_MILLIS.delay(attempt);
+    LockSupport.parkNanos(
+        TimeUnit.MILLISECONDS.toNanos(millis + ThreadLocalRandom.current().nextLong(millis)));
+    cancellation.check();
+  }
+
+  /** Returns the instant of the view, by the coordinator's clock. */
+  public Timestamp time() {
+    return view.getTime();
+  }
+
+  /** Returns how long writers were paused for this view. */
+  public Duration pause() {
+    return Duration.ofNanos(view.getPauseNanos());
+  }
+
+  @Override
+  public ReadReply names(InodeId directory, ByteString after, int max) throws ErrorCodeException {
+    ListDirectory.Builder list =
+        ListDirectory.newBuilder().setInode(directory.value()).setAfter(after).setLimit(max);
+    return read(directory, ViewRead.newBuilder().setNames(list));
+  }
+
+  @Override
+  public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
+      throws ErrorCodeException {
+    return BatchClient.contents(
+        connection.reads.byGroup(ids),
+        xattrs,
+        (id, get) -> read(group(id), ViewRead.newBuilder().setContents(get)));
+  }
+
+  @Override
+  public List<ByteString> xattrNames(InodeId inode) throws ErrorCodeException {
+    ListXattrs.Builder list = ListXattrs.newBuilder().setInode(inode.value());
+    return read(inode, ViewRead.newBuilder().setXattrNames(list)).getNamesList();
+  }
+
+  @Override
+  public ByteString xattr(InodeId inode, ByteString name) throws ErrorCodeException {
+    GetXattr.Builder get = GetXattr.newBuilder().setInode(inode.value()).setName(name);
+    return read(inode, ViewRead.newBuilder().setXattr(get)).getValue();
+  }
+
+  /** Reads an inode and a range of its chunks. */
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
+    GetChunks.Builder get =
+        GetChunks.newBuilder().setInode(inode.value()).setFirst(first).setCount(count);
+    return read(inode, ViewRead.newBuilder().setChunks(get));
+  }
+
+  /** Returns the files' blocks that were still inline. These may never reach the bucket. */
+  public List<InlineBlock> inlineBlocks(Collection<InodeId> files) throws ErrorCodeException {
+    List<InlineBlock> blocks = new ArrayList<>();
+    for (Map.Entry<RaftGroupId, List<Long>> ids : connection.reads.byGroup(files).entrySet()) {
+      ViewGroup group = group(ids.getKey());
+      List<Long> left = ids.getValue();
+      long after = 0;
+      while (group.getInlineBlocks() && !left.isEmpty()) {
+        List<Long> some = left.subList(0, Math.min(left.size(), BatchClient.IDS_PER_REQUEST));
+        ViewInlineBlocks.Builder get =
+            ViewInlineBlocks.newBuilder().addAllInodes(some).setAfterSlice(after);
+        ReadReply reply = read(group, ViewRead.newBuilder().setInlineBlocks(get));
+        blocks.addAll(reply.getInlineBlocksList());
+        after = reply.getIdsLookedAt() < some.size() ? blocks.get(blocks.size() - 1).getSlice() : 0;
+        left = left.subList(reply.getIdsLookedAt(), left.size());
+      }
+    }
+    if (!blocks.stream().allMatch(InlineBlocks::isIntact)) {
+      throw new ErrorCodeException(
+          ErrorCode.EIO, "a small write from a metaserver has a wrong checksum");
+    }
+    return blocks;
+  }
+
+  private ViewGroup group(RaftGroupId id) throws ErrorCodeException {
+    ViewGroup group = groups.get(id);
+    if (group == null) { // the group, and so the inode, is newer than the view
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    return group;
+  }
+
+  private ReadReply read(InodeId inode, ViewRead.Builder read) throws ErrorCodeException {
+    return read(group(connection.routes.groupOf(inode)), read);
+  }
+
+  private ReadReply read(ViewGroup group, ViewRead.Builder read) throws ErrorCodeException {
+    Deadline slow = Deadline.in(REQUEST_TIMEOUT.multipliedBy(2));
+    Deadline down = Deadline.in(UNREACHABLE_TIMEOUT);
+    for (int attempt = 0; !hasLapsed; attempt++) {
+      try {
+        return RpcFutures.await(send(group, read, REQUEST_TIMEOUT));
+      } catch (ErrorCodeException e) {
+        Deadline deadline =
+            switch (e.errorCode()) {
+              case BUSY, TIMED_OUT -> slow;
+              case UNREACHABLE -> down;
+              case WRONG_STATE ->
+                  throw new ErrorCodeException(ErrorCode.VIEW_LOST, String.valueOf(e.getMessage()));
+              default -> throw e;
+            };
+        if (deadline.hasPassed()) {
+          throw new ErrorCodeException(ErrorCode.VIEW_LOST, "the view is lost: " + e.getMessage());
+        }
+        backOff(attempt, cancellation);
+      }
+    }
+    throw lapsed();
+  }
+
+  private CompletableFuture<ReadReply> send(
+      ViewGroup group, ViewRead.Builder read, Duration timeout) {
+    ReadRequest request =
+        ReadRequest.newBuilder()
+            .setTarget(connection.routes.target(new RaftGroupId(group.getGroup()), 0))
+            .setView(read.setId(view.getId()))
+            .build();
+    return connection.rpc.call(
+        LeaderClient.address(group.getServer()), RpcMethod.READ, request, ReadReply.class, timeout);
+  }
+
+  private void renew() {
+    renewHold();
+    groups
+        .values()
+        .forEach(group -> send(group, ViewRead.newBuilder().setRenew(true), REQUEST_TIMEOUT));
+  }
+
+  private CompletableFuture<?> renewHold() {
+    return connection
+        .coordinate(request(nonce).setRenew(view.getHold()), REQUEST_TIMEOUT)
+        .exceptionallyCompose(
+            failure -> {
+              if (!RpcErrors.hasCode(failure, ErrorCode.CHANGED)) {
+                return CompletableFuture.failedFuture(failure);
+              }
+              hasLapsed = true;
+              return CompletableFuture.failedFuture(lapsed());
+            });
+  }
+
+  private static ErrorCodeException lapsed() {
+    return new ErrorCodeException(
+        ErrorCode.VIEW_LOST, "the view is lost: the hold on its objects has expired");
+  }
+
+  /** Confirms that the hold has never lapsed. Call once the copies refer to all their objects. */
+  public void finish() throws ErrorCodeException {
+    RpcFutures.await(renewHold());
+  }
+
+  /** Releases the rows and the hold, which expire by themselves if this fails. */
+  @Override
+  public void close() {
+    renewals.cancel(false);
+    groups
+        .values()
+        .forEach(group -> send(group, ViewRead.newBuilder().setRelease(true), CLOSE_TIMEOUT));
+    try {
+      RpcFutures.await(
+          connection.coordinate(request(nonce).setClose(view.getHold()), CLOSE_TIMEOUT));
+    } catch (ErrorCodeException e) {
+      log.info("cannot release a snapshot's hold, which will expire instead: {}", e.getMessage());
+    }
+  }
+}

@@ -1,0 +1,262 @@
+package io.curvefs.metaserver.backup;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
+import io.curvefs.metaserver.state.InlineBlockRows;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BackupHold;
+import io.curvefs.proto.BackupRead;
+import io.curvefs.proto.BackupReply;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.ResolveView;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One Raft group's rows in one view. Pauses the group from its creation until {@link #resume} or
+ * {@link #close}. Thread-safe; reads run in parallel, and the last one frees a closed view.
+ */
+final class GroupView {
+  /** A view that is not used for this long is released. */
+  private static final Duration IDLE_MAX = Duration.ofMinutes(2);
+
+  private static final int BYTES_PER_RESPONSE = 1 << 20;
+
+  /** The log index appears only in the keys of garbage rows, which mounts do not read. */
+  private static final long ANY_LOG_INDEX = 1;
+
+  final BackupHold.Purpose purpose;
+
+  /** Completes once the rows are frozen. */
+  final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
+
+  private final RaftGroupReplica<?> raft;
+  private final LongSupplier nanoTime;
+
+  @GuardedBy("this")
+  private boolean isPaused = true;
+
+  @GuardedBy("this")
+  private boolean isClosed;
+
+  @GuardedBy("this")
+  private int readers;
+
+  @GuardedBy("this")
+  private long expiresAt;
+
+  /** The Raft term in which the rows were frozen. */
+  @GuardedBy("this")
+  private long term;
+
+  @GuardedBy("this")
+  private @Nullable RowSnapshot rows;
+
+  /** What mounts may read. Its overlay is never changed after it is assigned. */
+  private volatile @Nullable NamespaceRows resolved;
+
+  private GroupView(
+      RaftGroupReplica<?> raft,
+      BackupHold.Purpose purpose,
+      Duration pauseMax,
+      LongSupplier nanoTime) {
+    this.raft = raft;
+    this.purpose = purpose;
+    this.nanoTime = nanoTime;
+    this.expiresAt = nanoTime.getAsLong() + pauseMax.toNanos();
+  }
+
+  static GroupView begin(
+      RaftGroupReplica<?> raft,
+      BackupHold.Purpose purpose,
+      Duration pauseMax,
+      LongSupplier nanoTime) {
+    GroupView view = new GroupView(raft, purpose, pauseMax, nanoTime);
+    raft.pauseProposals()
+        .whenComplete(
+            (drained, failure) -> {
+              try {
+                view.frozen.complete(view.freeze());
+              } catch (ErrorCodeException | NotLeaderException | RuntimeException e) {
+                view.frozen.completeExceptionally(e);
+                view.close();
+              }
+            });
+    return view;
+  }
+
+  static ErrorCodeException lost(RaftGroupId group) {
+    return new ErrorCodeException(
+        ErrorCode.WRONG_STATE,
+        "group "
+            + group
+            + " timed out waiting for the backup or snapshot, or was restarted or moved: try again");
+  }
+
+  private synchronized BackupReply freeze() throws ErrorCodeException, NotLeaderException {
+    if (isClosed) {
+      throw lost(raft.id());
+    }
+    term = raft.leaderTerm();
+    if (term < 0) {
+      throw new NotLeaderException(null);
+    }
+    rows = purpose == BackupHold.Purpose.SNAPSHOT ? raft.freezeRowsForLookups() : raft.freezeRows();
+    return BackupReply.newBuilder().setTerm(term).setRowsAbout(raft.storeStats().rows()).build();
+  }
+
+  /**
+   * Resumes the group. Fails if another server may have become leader, and changed rows, before all
+   * groups were paused.
+   */
+  CompletableFuture<BackupReply> resume() {
+    return raft.readBarrier()
+        .handle(
+            (passed, failure) -> {
+              synchronized (this) {
+                if (failure != null || isClosed || raft.leaderTerm() != term) {
+                  throw new CompletionException(lost(raft.id()));
+                }
+                unpause();
+                renew();
+                return BackupReply.getDefaultInstance();
+              }
+            });
+  }
+
+  @GuardedBy("this")
+  private void unpause() {
+    if (isPaused) {
+      isPaused = false;
+      raft.resumeProposals();
+    }
+  }
+
+  synchronized void renew() {
+    if (!isPaused) {
+      expiresAt = nanoTime.getAsLong() + IDLE_MAX.toNanos();
+    }
+  }
+
+  synchronized boolean isExpired() {
+    return nanoTime.getAsLong() - expiresAt >= 0;
+  }
+
+  /** Runs a read, during which the rows stay allocated. */
+  <T> T read(BackupService.Read<RowSnapshot, T> read) throws ErrorCodeException {
+    RowSnapshot pinned;
+    synchronized (this) {
+      if (isClosed || rows == null) {
+        throw lost(raft.id());
+      }
+      pinned = rows;
+      readers++;
+      renew();
+    }
+    try {
+      return read.apply(pinned);
+    } catch (IllegalStateException e) {
+      if (pinned.isReadable()) {
+        throw e;
+      }
+      throw lost(raft.id());
+    } finally {
+      synchronized (this) {
+        readers--;
+        freeIfUnused();
+      }
+    }
+  }
+
+  static BackupReply page(RowSnapshot rows, BackupRead read) {
+    Comparator<ByteString> order = ByteString.unsignedLexicographicalComparator();
+    List<ByteString> prefixes =
+        read.getPrefixesCount() == 0
+            ? List.of(ByteString.EMPTY)
+            : read.getPrefixesList().stream().sorted(order).toList();
+    BackupReply.Builder reply = BackupReply.newBuilder();
+    ByteString after = read.getAfter();
+    int room = BYTES_PER_RESPONSE;
+    for (ByteString prefix : prefixes) {
+      boolean isAhead = after.isEmpty() || order.compare(prefix, after) > 0;
+      if (room > 0 && (isAhead || after.startsWith(prefix))) {
+        // One scan, because each seek reads a block of every level and backups bypass the cache.
+        byte[] start = isAhead ? null : after.toByteArray();
+        for (RowView.Row row : rows.scan(prefix.toByteArray(), start, Integer.MAX_VALUE, room)) {
+          after = ByteString.copyFrom(row.key());
+          reply.addRows(
+              BackupRow.newBuilder().setKey(after).setValue(ByteString.copyFrom(row.value())));
+          room -= row.key().length + row.value().length;
+        }
+      }
+    }
+    return reply.setLast(room > 0).build();
+  }
+
+  /** Finishes the file system's prepared transactions in an overlay of the frozen rows. */
+  BackupReply resolve(RowView frozenRows, ResolveView resolve) {
+    WriteSet overlay = new WriteSet(frozenRows);
+    Set<TransactionId> committed = Set.copyOf(resolve.getCommittedList());
+    frozenRows.forEachRow(
+        RowKeys.prepared(),
+        row -> {
+          PreparedTransaction part = row.parse(PreparedTransaction.parser());
+          if (part.getFileSystem() == resolve.getFileSystem()) {
+            LogEntry.Builder entry = LogEntry.newBuilder();
+            entry
+                .getFinishBuilder()
+                .setId(part.getId())
+                .setCommit(committed.contains(part.getId()));
+            new DataGroupStateMachine().apply(entry.build(), ANY_LOG_INDEX, overlay);
+          }
+        });
+    resolved = new NamespaceRows(overlay, resolve.getFileSystem());
+    InlineBlockRows inline = new InlineBlockRows(overlay, resolve.getFileSystem());
+    return BackupReply.newBuilder().setInlineBlocks(!inline.queuedAfter(0, 1).isEmpty()).build();
+  }
+
+  /** Returns the rows for use within {@link #read}. Fails unless the view is this file system's. */
+  NamespaceRows namespace(int fileSystem) throws ErrorCodeException {
+    NamespaceRows namespace = resolved;
+    if (namespace == null || namespace.fileSystem() != fileSystem) {
+      throw lost(raft.id());
+    }
+    return namespace;
+  }
+
+  void close() {
+    synchronized (this) {
+      isClosed = true;
+      unpause();
+      freeIfUnused();
+    }
+    frozen.completeExceptionally(lost(raft.id())); // no effect if the rows were frozen
+  }
+
+  @GuardedBy("this")
+  private void freeIfUnused() {
+    if (isClosed && readers == 0 && rows != null) {
+      rows.close();
+      rows = null;
+    }
+  }
+}
