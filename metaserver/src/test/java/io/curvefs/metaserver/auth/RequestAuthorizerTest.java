@@ -289,6 +289,16 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  void views_need_write_access() throws Exception {
+    List<Request> requests = all(OURS, "ours", 0);
+    requests.removeIf(request -> !request.name().endsWith(" view"));
+    ErrorCode[] denied = {ErrorCode.NOT_GRANTED, ErrorCode.EROFS};
+
+    assertThat(passing(servers.client(token("ours", true)), requests, denied)).isEmpty();
+    assertThat(passing(servers.client(token("ours", false)), requests, denied)).hasSize(2);
+  }
+
+  @Test
   void that_of_a_file_system_gets_nothing_of_another_nor_of_the_cluster() throws Exception {
     RpcClient ours = servers.client(token("ours", false));
     List<Request> requests = all(THEIRS, "theirs", session(admin, "theirs", false));

@@ -3,7 +3,9 @@ package io.curvefs.metaserver.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
@@ -13,15 +15,24 @@ import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ResolveView;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Target;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.proto.ViewRead;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -95,6 +106,89 @@ class BackupServiceTest {
     assertThat(isFrozen(2)).isFalse();
     ask(request(7).setDone(BackupDone.getDefaultInstance()));
     assertThatThrownBy(() -> isFrozen(1)).hasMessageContaining("timed out waiting");
+  }
+
+  private void take(long number, BackupHold.Purpose purpose) throws Exception {
+    ask(request(number).setHold(BackupHold.newBuilder().setPurpose(purpose)));
+    ask(request(number).setGoOn(BackupGoOn.getDefaultInstance()));
+  }
+
+  private ReadReply listRoot(int fileSystem) {
+    ViewRead read =
+        ViewRead.newBuilder()
+            .setId(7)
+            .setNames(ListDirectory.newBuilder().setInode(1).setLimit(9))
+            .build();
+    Target target = Target.newBuilder().setGroup(1).setFileSystem(fileSystem).build();
+    return backups.handle(target, read, rows -> ViewReader.read(rows, read)).join();
+  }
+
+  @Test
+  void a_group_stays_paused_until_the_last_pause_ends_or_reaches_its_limit() throws Exception {
+    ask(request(6).setHold(BackupHold.newBuilder().setPauseMillisMax(100)));
+    CompletableFuture<Outcome> waiting = admit(1);
+    take(8, BackupHold.Purpose.MANUAL);
+    take(7, BackupHold.Purpose.MANUAL); // would wait for the change if it had been admitted
+    assertThat(isFrozen(1)).isFalse();
+
+    clock.addAndGet(TimeUnit.MILLISECONDS.toNanos(100));
+    waiting.get(SECONDS_MAX, TimeUnit.SECONDS);
+    assertThatThrownBy(() -> ask(request(6).setGoOn(BackupGoOn.getDefaultInstance())))
+        .hasMessageContaining("timed out");
+  }
+
+  @Test
+  void each_purpose_has_its_own_limit() throws Exception {
+    for (int i = 0; i < BackupService.BACKUPS_MAX; i++) {
+      take(100 + i, BackupHold.Purpose.AUTOMATIC);
+    }
+    assertThatThrownBy(() -> take(8, BackupHold.Purpose.AUTOMATIC))
+        .hasMessageContaining("16 other backups");
+    take(7, BackupHold.Purpose.MANUAL);
+  }
+
+  @Test
+  void overlapping_prefixes_select_each_row_once() throws Exception {
+    IntStream.rangeClosed(1, 3).forEach(session -> admit(session).join());
+    take(7, BackupHold.Purpose.MANUAL);
+    BackupRead.Builder read =
+        BackupRead.newBuilder().setAfter(ByteString.copyFrom(RowKeys.session(1)));
+    Stream.of(RowKeys.session(3), RowKeys.sessions(), RowKeys.session(1))
+        .map(ByteString::copyFrom)
+        .forEach(read::addPrefixes);
+
+    assertThat(ask(request(7).setRead(read)).getRowsList())
+        .map(row -> row.getKey().toByteArray())
+        .containsExactly(RowKeys.session(2), RowKeys.session(3));
+  }
+
+  @Test
+  void mounts_read_only_their_own_file_system_and_only_committed_transactions() throws Exception {
+    TransactionId.Builder id = TransactionId.newBuilder().setHomeGroup(2);
+    for (int number = 1; number <= 2; number++) {
+      LogEntry.Builder entry = LogEntry.newBuilder();
+      entry
+          .getPrepareBuilder()
+          .setId(id.setNumber(number))
+          .setFileSystem(1)
+          .addEffectsBuilder()
+          .getInsertDentryBuilder()
+          .setParent(1)
+          .setName(ByteString.copyFromUtf8("f" + number))
+          .setChild(10 + number)
+          .setType(FileType.REGULAR);
+      group.apply(entry);
+    }
+    take(7, BackupHold.Purpose.SNAPSHOT);
+    assertThatThrownBy(() -> listRoot(1)).hasMessageContaining("try again");
+    ask(request(7).setResolve(ResolveView.newBuilder().setFileSystem(1).addCommitted(id)));
+
+    assertThat(listRoot(1).getEntriesList())
+        .map(entry -> entry.getName().toStringUtf8())
+        .containsExactly("f2");
+    assertThatThrownBy(() -> listRoot(2)).hasMessageContaining("try again");
+    group.restart();
+    assertThatThrownBy(() -> listRoot(1)).hasMessageContaining("restarted or moved");
   }
 
   @Test
