@@ -60,15 +60,6 @@ final class GarbageCollector {
 
   private final QueueScanner queues;
 
-  /** Creates a collector for file systems without holds. */
-  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
-    this(stores, shared, new QueueScanner());
-  }
-
-  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, QueueScanner queues) {
-    this(stores, shared, any -> HoldsReply.getDefaultInstance(), queues);
-  }
-
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, HoldReader holds) {
     this(stores, shared, holds, new QueueScanner());
   }

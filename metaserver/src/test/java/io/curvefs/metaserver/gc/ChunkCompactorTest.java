@@ -25,6 +25,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
@@ -222,7 +223,10 @@ class ChunkCompactorTest {
   }
 
   private void collect() throws IOException {
-    new GarbageCollector(fileSystem -> interrupted, new CloneReferenceCheck(null))
+    new GarbageCollector(
+            fileSystem -> interrupted,
+            new CloneReferenceCheck(null),
+            any -> HoldsReply.getDefaultInstance())
         .collect(local.group(), local.leadership(), FILE_SYSTEM);
   }
 

@@ -15,6 +15,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.ParticipateReply;
@@ -99,7 +100,7 @@ class CloneReferenceCheckTest {
   private void collect() throws IOException {
     CloneReferenceCheck shared =
         new CloneReferenceCheck((group, request, deadline) -> ask(group, request));
-    new GarbageCollector(fileSystem -> bucket, shared)
+    new GarbageCollector(fileSystem -> bucket, shared, any -> HoldsReply.getDefaultInstance())
         .collect(local.group(), local.leadership(), FILE_SYSTEM);
   }
 

@@ -13,6 +13,7 @@ import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Garbage;
+import io.curvefs.proto.HoldsReply;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -74,7 +75,10 @@ class DeletionSchedulerTest {
     return new DeletionScheduler(
         () ->
             new GarbageCollector(
-                stores, new CloneReferenceCheck(null), new QueueScanner(() -> now, () -> 0)),
+                stores,
+                new CloneReferenceCheck(null),
+                any -> HoldsReply.getDefaultInstance(),
+                new QueueScanner(() -> now, () -> 0)),
         () -> now,
         threads);
   }

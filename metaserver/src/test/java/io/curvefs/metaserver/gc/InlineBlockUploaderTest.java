@@ -33,11 +33,13 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.FenceSmallWrites;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.InlineBacklog;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ObjectHolds;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -176,6 +178,22 @@ class InlineBlockUploaderTest {
     assertThat(bucket.metrics().snapshot().deletes()).isZero();
     assertThat(backlog().blocks()).isZero();
     assertThat(hasRows(RowKeys.garbage())).isFalse();
+  }
+
+  @Test
+  void a_block_that_only_a_snapshot_uploaded_is_deleted() throws Exception {
+    current =
+        current.toBuilder()
+            .clearPartitionGroups()
+            .setHolds(ObjectHolds.newBuilder().setHadSnapshot(true))
+            .build();
+    send(commit(create("f"), 1, 1, 100));
+    unlink("f");
+    bucket.put(key(1), List.of(data(1, 100).asReadOnlyByteBuffer())).join();
+
+    collect();
+
+    assertThat(bucket.keys()).isEmpty();
   }
 
   @Test
@@ -457,7 +475,10 @@ class InlineBlockUploaderTest {
   }
 
   private void collect() throws Exception {
-    new GarbageCollector(stores, new CloneReferenceCheck(noOtherGroups))
+    new GarbageCollector(
+            stores,
+            new CloneReferenceCheck(noOtherGroups),
+            one -> HoldsReply.newBuilder().setHolds(one.getHolds()).build())
         .collect(local.group(), local.leadership(), current);
   }
 

@@ -12,6 +12,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.Trashed;
@@ -83,7 +84,10 @@ class ReclamationCostTest {
     addGarbage();
     MemoryObjectStore bucket = new MemoryObjectStore();
     GarbageCollector collector =
-        new GarbageCollector(fileSystem -> bucket, new CloneReferenceCheck(null));
+        new GarbageCollector(
+            fileSystem -> bucket,
+            new CloneReferenceCheck(null),
+            any -> HoldsReply.getDefaultInstance());
     assertOnePass(
         RowKeys.garbage(), () -> collector.collect(local.group(), local.leadership(), FILE_SYSTEM));
   }
