@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;
@@ -12,7 +13,12 @@ import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryObject;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.SnapshotMark;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -270,6 +276,43 @@ class ImportedFileMaintenanceTest extends InspectionFixture {
     assertThat(read(hidden)).isEqualTo(random(4, 100));
     assertThat(curvefs("info", fileSystem, "/plain").out()).contains("since import materialized");
     assertThat(curvefs("fsck", fileSystem, "--read").exit()).isZero();
+  }
+
+  @Test
+  void a_snapshot_is_materialized_but_not_compacted() throws IOException {
+    byte[] content = random(1, 1000);
+    InodeId live = imported("f", content.clone());
+    change(live, content, 10, 20);
+    change(live, content, 500, 20);
+    mount.namespace.share(ShareChunks.newBuilder().setInode(live.value()).addIndexes(0));
+    NamespaceClient job = mount.namespace.forSnapshotJob();
+    SnapshotMark mark = SnapshotMark.getDefaultInstance();
+    Create.Builder top =
+        Create.newBuilder()
+            .setParent(root.value())
+            .setName(name("v1"))
+            .setType(FileType.DIRECTORY)
+            .setSnapshot(mark);
+    CreateBatch.Builder batch =
+        CreateBatch.newBuilder().setParent(job.mutator().create(top).id().value());
+    batch
+        .addEntriesBuilder()
+        .setName(name("f"))
+        .addAllChunks(reads.chunks(live, 0, 1))
+        .getInodeBuilder()
+        .setType(FileType.REGULAR)
+        .setLength(content.length)
+        .getExtrasBuilder()
+        .setSnapshot(mark);
+    InodeId copy = job.batches().create(batch.build());
+
+    assertThat(curvefs("compact", fileSystem, "--clones").exit()).isZero();
+    assertThat(reads.chunks(copy, 0, 1))
+        .isEqualTo(batch.getEntries(0).getChunksList())
+        .isNotEqualTo(reads.chunks(live, 0, 1));
+    assertThat(curvefs("compact", fileSystem, "--materialize").exit()).isZero();
+    assertThat(curvefs("source", "remove", fileSystem, SOURCE).exit()).isZero();
+    assertThat(read(copy)).isEqualTo(content);
   }
 
   @Test

@@ -18,6 +18,8 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.SnapshotInfo;
+import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ImportSources;
 import java.io.ByteArrayInputStream;
@@ -130,6 +132,31 @@ class DumpFormatTest {
     assertThat(new String(write(ENTRIES), UTF_8)).isEqualTo(GOLDEN);
     assertThat(read(GOLDEN.getBytes(UTF_8))).isEqualTo(ENTRIES);
     assertThat(reader(GOLDEN.getBytes(UTF_8)).header()).isEqualTo(HEADER);
+  }
+
+  @Test
+  void snapshot_marks_are_frozen() throws IOException {
+    SnapshotInfo.Builder info =
+        SnapshotInfo.newBuilder()
+            .setName(path("v1"))
+            .setTime(TIME)
+            .setCreator(-2)
+            .setFiles(3)
+            .setDirectories(4)
+            .setBytes(5);
+    Inode.Builder top = inode(FileType.DIRECTORY);
+    top.getExtrasBuilder().getSnapshotBuilder().setInfo(info);
+    Inode.Builder file = inode(FileType.REGULAR);
+    file.getExtrasBuilder().setSnapshot(SnapshotMark.getDefaultInstance());
+    List<DumpEntry> entries = List.of(ROOT, node("/v1", top), node("/v1/f", file));
+
+    assertThat(new String(write(entries), UTF_8))
+        .contains(
+            """
+        "snapshot":{"name":"v1","time":"2027-01-15T08:00:00.000000005Z","creator_uid":4294967294,"files":3,"directories":4,"length_bytes":5}}
+        """,
+            "\"snapshot\":{}}\n");
+    assertThat(read(write(entries))).isEqualTo(entries);
   }
 
   @Test
