@@ -56,7 +56,8 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   public void skipped(TreeProblem problem) {
     String path = problem.getPath().isEmpty() ? "." : problem.getPath().toStringUtf8();
     switch (problem.getKind()) {
-      case SKIPPED, UNRECOGNIZED -> warn("skipped", skipped, path, problem.getDetail());
+      case SKIPPED, SNAPSHOT_DELETED, UNRECOGNIZED ->
+          warn("skipped", skipped, path, problem.getDetail());
       case KEPT -> warn("kept", kept, path, problem.getDetail());
       case WOULD_ADD -> preview("add", path);
       case WOULD_UPDATE -> preview("update", path);

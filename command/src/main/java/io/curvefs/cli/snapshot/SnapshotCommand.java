@@ -8,6 +8,7 @@ import picocli.CommandLine.Command;
     description = "Keep read-only versions of a directory tree without copying its data.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
+      SnapshotCreateCommand.class,
       SnapshotListCommand.class,
       SnapshotDiffCommand.class,
       SnapshotDeleteCommand.class,

@@ -140,6 +140,7 @@ class BenchmarkSuitesTest {
         "restarts",
         "shared-cache",
         "small-files --metaservers=3",
+        "snapshots",
         "training",
         "volumes",
         "workspace"

@@ -173,7 +173,7 @@ final class CloneBatch {
   private boolean mayClone(Inode source) {
     return switch (source.getType()) {
       case REGULAR -> job.caller().may(source, JobCaller.READ);
-      case CHARACTER_DEVICE, BLOCK_DEVICE -> job.caller().mayMakeDevices();
+      case CHARACTER_DEVICE, BLOCK_DEVICE -> !mode.isLive() || job.caller().mayMakeDevices();
       case SYMLINK, FIFO, SOCKET -> true;
       case DIRECTORY, FILE_TYPE_UNKNOWN, UNRECOGNIZED -> false;
     };

@@ -179,6 +179,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
       case REMOVE ->
           new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
+      case CREATE_SNAPSHOT -> new SnapshotCreateJob(mount, request.getCreateSnapshot());
       case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());

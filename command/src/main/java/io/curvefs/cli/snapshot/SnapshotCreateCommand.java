@@ -1,0 +1,193 @@
+package io.curvefs.cli.snapshot;
+
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.client.tree.SnapshotCounts;
+import io.curvefs.client.tree.SnapshotDirectory;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Creates a snapshot by running a job in the tree's mount. */
+@Command(
+    name = "create",
+    description = {
+      "Take a read-only snapshot of a directory tree, at DIR.snapshots/NAME. Copies no data.",
+      "The snapshot shows the tree at one instant, even while other hosts write to it. It appears only when it is complete."
+    },
+    footerHeading = "%nExample:%n",
+    footer = "  curvefs snapshot create /mnt/train/imagenet v3 --keep 10")
+public final class SnapshotCreateCommand implements Callable<Integer> {
+  @Parameters(index = "0", paramLabel = "DIR", description = "Directory in a mount.")
+  private String directory;
+
+  @Parameters(index = "1", paramLabel = "NAME", description = "Name of the new snapshot.")
+  private String name;
+
+  @Option(
+      names = "--keep",
+      paramLabel = "N",
+      description = "Then delete all but the newest N snapshots of DIR, whatever their names.")
+  private @Nullable Integer keep;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "8",
+      description = "Number of batches of files processed in parallel. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  private final long begun = System.nanoTime();
+  private final ProgressLine progress = new ProgressLine();
+  private final List<String> deleted = new ArrayList<>();
+  private Map<String, Long> counts = Map.of();
+
+  @Override
+  public Integer call() throws IOException {
+    TreeJobRunner.requireThreads(threads);
+    if (keep != null && keep < 1) {
+      throw new IllegalArgumentException("option --keep must be at least 1");
+    }
+    SnapshotSource source = SnapshotSource.of(directory);
+    Path path = source.snapshot(name);
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+    request
+        .getCreateSnapshotBuilder()
+        .setSource(source.name())
+        .setName(SnapshotSource.bytes(name))
+        .setKeep(keep == null ? 0 : keep);
+    try (progress;
+        TreeJobHandle job = TreeJobHandle.start(source.parent(), request.build())) {
+      TreeStatus last = TreeJobRunner.await(job, listener(source, path));
+      report(source, path, last);
+      return last.hasFailure() || count(TreeJobContext.SKIPPED) > 0 ? 1 : 0;
+    }
+  }
+
+  private TreeJobRunner.Listener listener(SnapshotSource source, Path path) {
+    return new TreeJobRunner.Listener() {
+      @Override
+      public void progressed(Map<String, Long> latest) {
+        long restarts = count(SnapshotCounts.RESTARTS);
+        counts = latest;
+        if (count(SnapshotCounts.RESTARTS) > restarts) {
+          warn("a metaserver was lost or the directory was replaced; starting again");
+        }
+        progress.show(progressText());
+      }
+
+      @Override
+      public void skipped(TreeProblem problem) {
+        String old = FileNameCodec.of(problem.getPath());
+        if (problem.getKind() == TreeProblem.Kind.SNAPSHOT_DELETED) {
+          deleted.add(old);
+        } else {
+          warn("cannot delete snapshot '" + old + "': " + TreeJobHandle.reason(problem));
+        }
+      }
+
+      @Override
+      public void interrupted(TreeStatus last) {
+        report(source, path, last);
+      }
+    };
+  }
+
+  private String progressText() {
+    long entries =
+        count(CloneCounts.FILES) + count(CloneCounts.DIRECTORIES) + count(CloneCounts.OTHERS);
+    long removed = count(SnapshotDirectory.REMOVED);
+    String added =
+        entries == 0
+            ? "flushing writes and waiting for a consistent view"
+            : "added %d entries, %s; %d found so far"
+                .formatted(
+                    entries, ByteSize.text(count(CloneCounts.BYTES)), count(CloneCounts.FOUND));
+    return removed == 0 ? added : added + "; removed " + removed;
+  }
+
+  private void report(SnapshotSource source, Path path, TreeStatus last) {
+    progress.clear();
+    if (count(SnapshotCounts.PUBLISHED) == 0) {
+      System.err.println(
+          "curvefs: cannot create the snapshot: "
+              + TreeJobRunner.describe(source.tree(), last.getFailure()));
+      return;
+    }
+    if (count(SnapshotCounts.UNVERSIONED) > 0) {
+      warn(
+          "warning: "
+              + count(SnapshotCounts.UNVERSIONED)
+              + " files were imported without object versions, and become unreadable if their"
+              + " source objects change: copy their data with 'curvefs compact --materialize'");
+    }
+    if (count(SnapshotCounts.UNFLUSHED) > 0) {
+      warn(
+          "warning: the latest writes to "
+              + count(SnapshotCounts.UNFLUSHED)
+              + " files in this mount have failed, and are not in the snapshot: see the mount's log");
+    }
+    print(FileNameCodec.of(path));
+    if (last.hasFailure()) {
+      warn("cannot delete older snapshots: " + TreeJobHandle.reason(last.getFailure()));
+    }
+  }
+
+  private void print(String path) {
+    double seconds = (System.nanoTime() - begun) / 1e9;
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("name", name)
+              .with("path", path)
+              .with("files", count(CloneCounts.FILES))
+              .with("directories", count(CloneCounts.DIRECTORIES))
+              .with("bytes", count(CloneCounts.BYTES))
+              .with("unversioned_files", count(SnapshotCounts.UNVERSIONED))
+              .with("restarts", count(SnapshotCounts.RESTARTS))
+              .with("deleted", deleted)
+              .with("pause_seconds", count(SnapshotCounts.PAUSE_MILLIS) / 1e3)
+              .with("seconds", seconds));
+      return;
+    }
+    System.out.printf(
+        "created %s: %d files (%s) and %d directories in %.1f s%n",
+        TerminalEscaper.escape(path),
+        count(CloneCounts.FILES),
+        ByteSize.text(count(CloneCounts.BYTES)),
+        count(CloneCounts.DIRECTORIES),
+        seconds);
+    deleted.forEach(
+        old -> System.out.println(TerminalEscaper.escape("deleted snapshot '" + old + "'")));
+  }
+
+  private long count(String counter) {
+    return counts.getOrDefault(counter, 0L);
+  }
+
+  private void warn(String message) {
+    progress.clear();
+    System.err.println("curvefs: " + TerminalEscaper.escape(message));
+  }
+}

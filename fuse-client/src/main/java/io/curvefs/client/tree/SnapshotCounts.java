@@ -1,0 +1,20 @@
+package io.curvefs.client.tree;
+
+/** The names of the counters that a {@link SnapshotCreateJob} has besides {@link CloneCounts}. */
+public final class SnapshotCounts {
+  /** 1 once the snapshot has its name. */
+  public static final String PUBLISHED = "published";
+
+  /** How long the view of the published snapshot paused changes. */
+  public static final String PAUSE_MILLIS = "pause_millis";
+
+  public static final String RESTARTS = "restarts";
+
+  /** Files with imported data that is not pinned to a version of its object. */
+  public static final String UNVERSIONED = "unversioned";
+
+  /** Files anywhere in the mount whose latest writes could not be committed. */
+  public static final String UNFLUSHED = "unflushed";
+
+  private SnapshotCounts() {}
+}
