@@ -11,6 +11,7 @@ import picocli.CommandLine.Command;
       SnapshotCreateCommand.class,
       SnapshotListCommand.class,
       SnapshotDiffCommand.class,
+      SnapshotRestoreCommand.class,
       SnapshotDeleteCommand.class,
     })
 public final class SnapshotCommand {}

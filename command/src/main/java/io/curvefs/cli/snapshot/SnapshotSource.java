@@ -76,12 +76,7 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
 
   /** Returns the ticket with which a request names a snapshot. */
   String ticket(String snapshotName) throws IOException {
-    String ticket = TreeJobHandle.ticket(existingSnapshot(snapshotName));
-    if (ticket == null) {
-      throw new IOException(
-          "the mount cannot identify this process: run the command on the mount's host");
-    }
-    return ticket;
+    return TreeJobHandle.basicTicket(existingSnapshot(snapshotName));
   }
 
   Path snapshot(String snapshotName) throws ErrorCodeException {

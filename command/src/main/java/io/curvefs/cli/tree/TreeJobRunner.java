@@ -33,6 +33,13 @@ public final class TreeJobRunner {
 
     /** Called after SIGINT or SIGTERM, when the job has stopped and before the process exits. */
     default void interrupted(TreeStatus last) {}
+
+    /**
+     * Says what a job does that has not stopped in time after a signal. Called on another thread.
+     */
+    default String stillRunning() {
+      return "the mount stops once its last requests end";
+    }
   }
 
   public static void requireThreads(int threads) {
@@ -51,7 +58,7 @@ public final class TreeJobRunner {
   public static TreeStatus await(TreeJobHandle job, Listener listener) throws IOException {
     AtomicBoolean interrupted = new AtomicBoolean();
     CountDownLatch ended = new CountDownLatch(1);
-    Thread hook = new Thread(() -> stop(job, interrupted, ended), "cancel");
+    Thread hook = new Thread(() -> stop(job, listener, interrupted, ended), "cancel");
     Runtime.getRuntime().addShutdownHook(hook);
     try {
       TreeStatus last = poll(job, listener);
@@ -83,12 +90,13 @@ public final class TreeJobRunner {
     }
   }
 
-  private static void stop(TreeJobHandle job, AtomicBoolean interrupted, CountDownLatch ended) {
+  private static void stop(
+      TreeJobHandle job, Listener listener, AtomicBoolean interrupted, CountDownLatch ended) {
     interrupted.set(true);
     job.cancel();
     try {
       if (!ended.await(STOP_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)) {
-        System.err.println("curvefs: interrupted; the mount stops once its last requests end");
+        System.err.println("curvefs: interrupted; " + listener.stillRunning());
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

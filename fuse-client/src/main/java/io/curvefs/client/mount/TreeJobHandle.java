@@ -98,6 +98,11 @@ public final class TreeJobHandle implements AutoCloseable {
     return value == null ? null : new String(value, StandardCharsets.UTF_8);
   }
 
+  /** Like {@link #ticket(Path)}, but also for a process outside the mount's pid namespace. */
+  public static String basicTicket(Path path) throws IOException {
+    return new String(channel(path).get(TreeJobs.BASIC_TICKET), StandardCharsets.UTF_8);
+  }
+
   /**
    * Returns {@link TreeJobs#LOCATIONS} for the file system of a path. Needs no token. The result
    * may have sources that overlap only the beginning of the prefix.

@@ -153,7 +153,8 @@ final class TreeDiff {
           pair(directory, listed.name, inodes.get(listed.saved), inodes.get(listed.current));
       if (isLive
           && pair.current != null
-          && SnapshotLayout.isExcluded(pair.name, pair.current.getInode(), depth == 0)) {
+          && SnapshotLayout.isExcluded(
+              pair.name, pair.current.getInode(), holdsSnapshot(directory, pair.current))) {
         visitor.excluded(pair);
       } else if (pair.saved != null || pair.current != null) {
         visitor.visit(pair);
@@ -164,6 +165,12 @@ final class TreeDiff {
     }
     job.count(SnapshotDiffJob.COMPARED, page.size());
     subdirectories.join();
+  }
+
+  /** Whether a live entry contains the snapshot being compared, as in the root of a mount. */
+  private static boolean holdsSnapshot(PathPair directory, InodeContents entry) {
+    return directory.saved != null
+        && directory.saved.getInode().getParent() == entry.getInode().getId();
   }
 
   /** Reads the inodes that still have a name. */

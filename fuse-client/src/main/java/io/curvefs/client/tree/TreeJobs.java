@@ -60,6 +60,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
    */
   public static final String TICKET = TREE_PREFIX + "ticket";
 
+  /** Like {@link #TICKET}, but also for a caller whose groups and capabilities are unknown. */
+  public static final String BASIC_TICKET = TICKET + ".basic";
+
   /**
    * Followed by {@code BUCKET/PREFIX}. Returns a {@code FileSystem} with nothing but the endpoint
    * and region of its own bucket, and the locations of the import sources that overlap that prefix
@@ -191,6 +194,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
               mount,
               redeem(request.getRestoreSnapshot().getSnapshot()),
               request.getRestoreSnapshot().getName());
+      case ROLL_BACK ->
+          new RollbackJob(
+              mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -207,9 +213,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws ErrorCodeException {
     boolean isAdmin = name.equals(TREE_ADMIN_TICKET);
-    if (isAdmin || name.equals(TICKET)) {
+    if (isAdmin || name.equals(TICKET) || name.equals(BASIC_TICKET)) {
       TreeServices mount = services;
-      boolean rightsUnknown = caller.thread() == 0 && !isAdmin;
+      boolean rightsUnknown = caller.thread() == 0 && name.equals(TICKET);
       if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }

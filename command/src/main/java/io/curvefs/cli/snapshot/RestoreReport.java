@@ -1,0 +1,161 @@
+package io.curvefs.cli.snapshot;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.client.tree.RemoveJob;
+import io.curvefs.client.tree.RestoreCounts;
+import io.curvefs.client.tree.SnapshotDiffJob;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** Prints the progress and the result of a restore, and the state in which a failure leaves it. */
+final class RestoreReport implements TreeJobRunner.Listener {
+  private final String snapshot;
+  private final Path tree;
+  private final @Nullable String savedAs;
+  private final boolean json;
+  private final ProgressLine progress = new ProgressLine();
+  private final long begun = System.nanoTime();
+  private volatile Map<String, Long> counts = Map.of();
+
+  /**
+   * Creates the report.
+   *
+   * @param savedAs the name for the present state of a tree that is rolled back; null for a new
+   *     tree
+   */
+  RestoreReport(String snapshot, Path tree, @Nullable String savedAs, boolean json) {
+    this.snapshot = snapshot;
+    this.tree = tree;
+    this.savedAs = savedAs;
+    this.json = json;
+  }
+
+  private long count(String name) {
+    return counts.getOrDefault(name, 0L);
+  }
+
+  private boolean hasChangedTree() {
+    return counts.containsKey(RestoreCounts.APPLIED);
+  }
+
+  @Override
+  public void progressed(Map<String, Long> latest) {
+    counts = latest;
+    long removed = count(RestoreCounts.CLEANUP + RemoveJob.FILES);
+    progress.show(phase() + (removed > 0 ? "; removed " + removed + " temporary files" : ""));
+  }
+
+  private String phase() {
+    if (hasChangedTree()) {
+      return "applied %d of %d changes"
+          .formatted(count(RestoreCounts.APPLIED), count(RestoreCounts.CHANGES));
+    }
+    if (counts.containsKey(RestoreCounts.SAVE + CloneCounts.DIRECTORIES)) {
+      return "saving the present state: %d files"
+          .formatted(count(RestoreCounts.SAVE + CloneCounts.FILES));
+    }
+    return savedAs == null || counts.containsKey(RestoreCounts.CHANGES)
+        ? "prepared %d files, %s"
+            .formatted(count(CloneCounts.FILES), ByteSize.text(count(CloneCounts.BYTES)))
+        : "compared %d entries".formatted(count(SnapshotDiffJob.COMPARED));
+  }
+
+  @Override
+  public void skipped(TreeProblem problem) {
+    warn(TreeJobRunner.describe(tree, problem));
+  }
+
+  private void warn(String message) {
+    progress.clear();
+    System.err.println("curvefs: " + message);
+  }
+
+  @Override
+  public void interrupted(TreeStatus last) {
+    finish(last);
+  }
+
+  @Override
+  public String stillRunning() {
+    return hasChangedTree()
+        ? "the mount completes the rollback in the background: follow it with 'curvefs snapshot diff'"
+        : "the mount removes its temporary files in the background";
+  }
+
+  /** Describes the loss of contact with the job, which may have gone on since its last status. */
+  IOException lost(IOException cause) {
+    progress.clear();
+    return savedAs == null
+        ? cause
+        : new IOException(
+            cause.getMessage()
+                + "; the tree may be partly rolled back: repeat this command to finish",
+            cause);
+  }
+
+  /** Prints the result, and returns the exit status. */
+  @CanIgnoreReturnValue
+  int finish(TreeStatus last) {
+    progress.clear();
+    if (last.hasFailure()) {
+      warn(
+          TreeJobRunner.describe(tree, last.getFailure())
+              + (hasChangedTree()
+                  ? "; the tree is partly rolled back: run the command again to finish, or restore '"
+                      + savedAs
+                      + "' to undo it"
+                  : "; nothing was restored"));
+      return 1;
+    }
+    if (count(CloneCounts.OWNERS_LOST) + count(CloneCounts.ATTRIBUTES_LOST) > 0) {
+      warn(
+          "no permission to preserve the owner or group of %d inodes, and %d extended attributes"
+              .formatted(count(CloneCounts.OWNERS_LOST), count(CloneCounts.ATTRIBUTES_LOST)));
+    }
+    double seconds = (System.nanoTime() - begun) / 1e9;
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("snapshot", snapshot)
+              .with("path", FileNameCodec.of(tree))
+              .with("files", count(CloneCounts.FILES))
+              .with("directories", count(CloneCounts.DIRECTORIES))
+              .with("bytes", count(CloneCounts.BYTES))
+              .withIf(savedAs != null, "changes", count(RestoreCounts.CHANGES))
+              .withIf(hasChangedTree(), "saved_as", String.valueOf(savedAs))
+              .with("seconds", seconds));
+    } else {
+      System.out.println(TerminalEscaper.escape(summary(seconds)));
+    }
+    return 0;
+  }
+
+  private String summary(double seconds) {
+    String path = FileNameCodec.of(tree);
+    if (savedAs == null) {
+      return "restored snapshot '%s' to %s: %d files (%s) in %.1f s"
+          .formatted(
+              snapshot,
+              path,
+              count(CloneCounts.FILES),
+              ByteSize.text(count(CloneCounts.BYTES)),
+              seconds);
+    }
+    return hasChangedTree()
+        ? "rolled %s back to snapshot '%s': %d changes in %.1f s; its previous state is snapshot '%s'"
+            .formatted(path, snapshot, count(RestoreCounts.CHANGES), seconds, savedAs)
+        : "%s already matches snapshot '%s'".formatted(path, snapshot);
+  }
+}

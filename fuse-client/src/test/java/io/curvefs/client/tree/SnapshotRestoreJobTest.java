@@ -1,0 +1,277 @@
+package io.curvefs.client.tree;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.testing.FaultyLink;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.RollBackTree;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SnapshotTree;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
+import java.util.function.Predicate;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Diffs, restores and rollbacks that are disturbed at a chosen request, without a kernel. */
+@Timeout(120)
+class SnapshotRestoreJobTest {
+  private static final List<String> CHANGES =
+      List.of("ADDED new0", "ADDED new1", "REMOVED old0", "REMOVED old1");
+
+  private static LocalCluster cluster;
+  private static FaultyLink link;
+  private static LocalMount mount;
+  private static LocalMount other;
+  private static int number;
+  private static long nextSlice = 1L << 60;
+
+  private InodeId parent;
+  private InodeId tree;
+
+  @BeforeAll
+  static void start(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 3);
+    cluster.createFileSystem("fs");
+    link = new FaultyLink(cluster);
+    other = new LocalMount(cluster, "fs");
+    cluster.connectThrough(link.address());
+    mount = new LocalMount(cluster, "fs");
+  }
+
+  @AfterAll
+  static void stop() throws IOException {
+    link.heal();
+    mount.close();
+    other.close();
+    link.close();
+    cluster.close();
+  }
+
+  @BeforeEach
+  void makeTree() throws IOException {
+    parent = directory(InodeId.ROOT, "test" + ++number);
+    tree = directory(parent, "tree");
+  }
+
+  private static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  private static TreeServices services(LocalMount of) {
+    return new TreeServices(of.namespace, of.vfs);
+  }
+
+  private static InodeId directory(InodeId in, String name) throws IOException {
+    return other
+        .vfs
+        .entries()
+        .make(new CallerIdentity(0, 0), in, name(name), FileType.DIRECTORY, 0755, 0)
+        .id();
+  }
+
+  /** Creates files whose objects do not exist, so reading any data would fail. */
+  private void fill(String prefix, int files) throws IOException {
+    CreateBatch.Builder batch = CreateBatch.newBuilder().setParent(tree.value());
+    for (int i = 0; i < files; i++) {
+      NewEntry.Builder file = batch.addEntriesBuilder().setName(name(prefix + i));
+      file.getInodeBuilder().setType(FileType.REGULAR).setMode(0644).setLength(100);
+      file.addChunksBuilder()
+          .getChunkBuilder()
+          .addExtentsBuilder()
+          .setSlice(nextSlice++)
+          .setLength(100)
+          .setSliceLength(100);
+    }
+    other.namespace.batches().create(batch.build());
+  }
+
+  private TreeJobContext context() {
+    return new TreeJobContext(JobCaller.ROOT, parent, 4);
+  }
+
+  private InodeId snapshots() throws IOException {
+    return other.namespace.fetchChild(parent, name("tree.snapshots"));
+  }
+
+  /** Takes the snapshot v1, and then makes {@link #CHANGES}. */
+  private InodeId snapshotAndChange() throws IOException {
+    fill("old", 3);
+    context()
+        .run(
+            new SnapshotCreateJob(
+                services(other),
+                SnapshotTree.newBuilder().setSource(name("tree")).setName(name("v1")).build()));
+    other.namespace.mutator().unlink(tree, name("old0"));
+    other.namespace.mutator().unlink(tree, name("old1"));
+    fill("new", 2);
+    return other.namespace.fetchChild(snapshots(), name("v1"));
+  }
+
+  private static List<String> names(InodeId directory) throws IOException {
+    return other
+        .namespace
+        .batches()
+        .names(directory, ByteString.EMPTY, 100)
+        .getEntriesList()
+        .stream()
+        .map(entry -> entry.getName().toStringUtf8())
+        .toList();
+  }
+
+  private static List<String> diff(InodeId snapshot, InodeId with) throws IOException {
+    TreeJobContext job = new TreeJobContext(JobCaller.ROOT, with, 4);
+    job.run(new SnapshotDiffJob(services(mount), snapshot));
+    return job.status().getSkippedList().stream()
+        .map(found -> found.getChange().getKind() + " " + found.getPath().toStringUtf8())
+        .sorted()
+        .toList();
+  }
+
+  private static TreeJob rollback(InodeId snapshot) {
+    return new RollbackJob(
+        services(mount),
+        snapshot,
+        RollBackTree.newBuilder().setSource(name("tree")).setSaveAs(name("saved")).build());
+  }
+
+  private static boolean isCreate(MessageLite request) {
+    return request instanceof MutateRequest change && change.getCreateBatch().getEntriesCount() > 0;
+  }
+
+  /** Runs a job, and holds back its first matching request while something else happens. */
+  private void disturb(TreeJob work, Predicate<MessageLite> at, TreeJob meanwhile)
+      throws Exception {
+    TreeJobContext job = context();
+    CompletableFuture<Boolean> reached = link.failAt(at, FaultyLink.Loss.REQUEST);
+    FutureTask<Boolean> task =
+        new FutureTask<>(
+            () -> {
+              try {
+                job.run(work);
+                return true;
+              } finally {
+                reached.complete(false);
+              }
+            });
+    new Thread(task).start();
+    try {
+      assertThat(reached.get()).as("the job sent the request").isTrue();
+      meanwhile.run(job);
+    } finally {
+      link.heal();
+    }
+    task.get();
+  }
+
+  @Test
+  void a_diff_merges_listings_of_several_pages_with_a_few_requests() throws IOException {
+    fill("a", 700);
+    fill("z", 700);
+    InodeId snapshot = snapshotAndChange();
+    double lists = mount.requests("LIST_DIRECTORY");
+    double contents = mount.requests("GET_CONTENTS");
+
+    assertThat(diff(snapshot, tree)).isEqualTo(CHANGES);
+
+    assertThat(mount.requests("LIST_DIRECTORY") - lists).isEqualTo(2 * 2);
+    assertThat(mount.requests("GET_CONTENTS") - contents).isLessThanOrEqualTo(2 * (1 + 6));
+  }
+
+  @Test
+  void a_cancelled_preparation_leaves_nothing() throws Exception {
+    InodeId snapshot = snapshotAndChange();
+    for (TreeJob work :
+        List.of(
+            rollback(snapshot), new SnapshotRestoreJob(services(mount), snapshot, name("copy")))) {
+      assertThatThrownBy(
+              () -> disturb(work, SnapshotRestoreJobTest::isCreate, TreeJobContext::cancel))
+          .hasMessageContaining(ErrorCode.EINTR.text());
+    }
+    assertThat(diff(snapshot, tree)).isEqualTo(CHANGES);
+    assertThat(names(parent)).containsExactly("tree", "tree.snapshots");
+    assertThat(names(snapshots())).containsExactly("v1");
+  }
+
+  @Test
+  void a_rollback_that_has_begun_to_apply_ignores_cancellation() throws Exception {
+    InodeId snapshot = snapshotAndChange();
+    other.namespace.setAttributes(SetAttributes.newBuilder().setInode(tree.value()).setMode(0777));
+    disturb(
+        rollback(snapshot),
+        request ->
+            request instanceof MutateRequest change
+                && change.getCreateBatch().getParent() == tree.value(),
+        TreeJobContext::cancel);
+    assertThat(diff(snapshot, tree)).isEmpty();
+    assertThat(names(snapshots())).containsExactly("saved", "v1");
+    assertThat(diff(snapshot, other.namespace.fetchChild(snapshots(), name("saved"))))
+        .containsAll(CHANGES);
+  }
+
+  @Test
+  void a_snapshot_that_is_deleted_meanwhile_is_not_taken_for_an_empty_one() throws Exception {
+    InodeId snapshot = snapshotAndChange();
+    SnapshotDirectory directory =
+        new SnapshotDirectory(other.namespace, null, JobCaller.ROOT, snapshots());
+    assertThatThrownBy(
+            () ->
+                disturb(
+                    rollback(snapshot),
+                    request ->
+                        request instanceof ReadRequest read
+                            && read.getListDirectory().getInode() == snapshot.value(),
+                    job -> directory.delete(context(), name("v1"))))
+        .hasMessageContaining("'v1' was deleted");
+    assertThat(names(tree)).containsExactly("new0", "new1", "old2");
+  }
+
+  @Test
+  void of_two_restores_to_one_name_the_later_fails_and_cleans_up() throws Exception {
+    InodeId snapshot = snapshotAndChange();
+    String lookalike = RestoreStaging.PREFIX + "0123456789abcdef";
+    directory(parent, lookalike);
+    assertThatThrownBy(
+            () ->
+                disturb(
+                    new SnapshotRestoreJob(services(mount), snapshot, name("copy")),
+                    SnapshotRestoreJobTest::isCreate,
+                    job ->
+                        context()
+                            .run(new SnapshotRestoreJob(services(other), snapshot, name("copy")))))
+        .hasMessageContaining(ErrorCode.EEXIST.text());
+    assertThat(names(parent)).containsExactly(lookalike, "copy", "tree", "tree.snapshots");
+    assertThat(diff(snapshot, other.namespace.fetchChild(parent, name("copy")))).isEmpty();
+  }
+
+  @Test
+  void a_plan_that_exceeds_its_memory_is_rejected() throws IOException {
+    InodeId snapshot = snapshotAndChange();
+    fill("more", 100);
+    RollbackPlan plan = new RollbackPlan(JobCaller.ROOT, List.of(), 10_000);
+    assertThatThrownBy(
+            () ->
+                context().run(job -> new TreeDiff(services(mount), job, plan).run(snapshot, tree)))
+        .hasMessageContaining("restore to a new directory");
+  }
+}
