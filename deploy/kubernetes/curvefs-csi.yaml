@@ -14,7 +14,7 @@ spec:
 
 ---
 # Source: curvefs-csi/templates/rbac.yaml
-# Permissions for the provisioner and the resizer. The driver itself never calls the Kubernetes API.
+# Permissions for the sidecars. The driver itself never calls the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

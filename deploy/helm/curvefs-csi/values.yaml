@@ -73,9 +73,22 @@ storageClass:
   parameters: {}
   mountOptions: []
 
+# VolumeSnapshots; see docs/operating/kubernetes-snapshots.md. Claims can be cloned without this.
+snapshots:
+  # Adds the snapshotter and a VolumeSnapshotClass. The cluster must have the snapshot CRDs and the snapshot controller.
+  enabled: false
+  # If empty, no class is created.
+  className: curvefs
+  deletionPolicy: Delete
+
 controller:
   # If false, there are only static volumes: no controller, provisioner, resizer or storage class.
   enabled: true
+  # Snapshots and clones write to the bucket. These supply a proxy, or credentials if the file system stores no keys.
+  env: []
+  envFrom: []
+  podLabels: {}
+  serviceAccountAnnotations: {}
   priorityClassName: system-cluster-critical
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []
@@ -109,7 +122,8 @@ mounter:
   cacheFree: 20%
   # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
-  # A ConfigMap in the release's namespace, and its key, with the PEM certificates of a private CA for S3. Also for metaservers.
+  # A ConfigMap in the release's namespace, and its key, with the PEM certificates of a private CA for S3.
+  # The metaservers and the controller use it too.
   s3Ca: {configMap: "", key: ca.crt}
   # In the syntax of a pod. The mounts inherit the environment and see the volumes.
   env: []
@@ -153,5 +167,6 @@ sidecars:
     requests: {cpu: 10m, memory: 32Mi}
   provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.2.0
   # An image of csi-node-driver-registrar. If empty, the node service registers itself with the kubelet.
   registrar: ""

@@ -13,6 +13,9 @@ spec:
     metadata:
       labels:
         {{- include "curvefs.labels" (list . "controller") | nindent 8 }}
+        {{- range $key, $value := .Values.controller.podLabels }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
     spec:
       serviceAccountName: {{ .Release.Name }}-controller
       priorityClassName: {{ .Values.controller.priorityClassName | quote }}
@@ -29,10 +32,19 @@ spec:
             {{- include "curvefs.arguments" . | nindent 12 }}
           env:
             - {{ include "curvefs.metaVariable" . }}
+            {{- range .Values.controller.env }}
+            - {{ toJson . }}
+            {{- end }}
+          {{- with .Values.controller.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           resources: {{ toJson .Values.controller.resources }}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
+            {{- if (.Values.mounter.s3Ca).configMap }}
+            - {name: s3-ca, mountPath: /etc/curvefs/s3-ca.pem, subPath: s3-ca.pem, readOnly: true}
+            {{- end }}
         - name: provisioner
           {{- include "curvefs.sidecar" (list . .Values.sidecars.provisioner) | nindent 10 }}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --worker-threads=10]
@@ -45,6 +57,18 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
+        {{- if (.Values.snapshots).enabled }}
+        {{- $image := required "set sidecars.snapshotter, or use --reset-then-reuse-values" .Values.sidecars.snapshotter }}
+        - name: snapshotter
+          {{- include "curvefs.sidecar" (list . $image) | nindent 10 }}
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        {{- end }}
       volumes:
         - {name: socket, emptyDir: {}}
+        {{- if (.Values.mounter.s3Ca).configMap }}
+        - {{ include "curvefs.s3CaVolume" .Values.mounter.s3Ca }}
+        {{- end }}
 {{- end }}

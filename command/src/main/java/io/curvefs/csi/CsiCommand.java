@@ -1,10 +1,13 @@
 package io.curvefs.csi;
 
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.grpc.ServerServiceDefinition;
 import java.io.IOException;
@@ -248,11 +251,15 @@ public final class CsiCommand extends MetaServerRequestCommand {
   private List<ServerServiceDefinition> services() {
     ServerServiceDefinition identity = identity();
     return switch (role) {
-      case ALL -> List.of(identity, CsiControllerService.of(this::session), node());
-      case CONTROLLER -> List.of(identity, CsiControllerService.of(this::session));
+      case ALL -> List.of(identity, controller(), node());
+      case CONTROLLER -> List.of(identity, controller());
       case NODE -> List.of(identity, node());
       case MOUNTER -> List.of(identity, CsiNodeService.ofMounter(localStager(null)));
     };
+  }
+
+  private ServerServiceDefinition controller() {
+    return CsiControllerService.of(this::session, this::fileSystems);
   }
 
   private ServerServiceDefinition node() {
@@ -283,10 +290,20 @@ public final class CsiCommand extends MetaServerRequestCommand {
   }
 
   private MetaClient session(String fileSystem, String token) throws IOException {
-    return connect(
-        fileSystem,
-        SESSION_NAME,
-        token.isEmpty() ? tokens() : new TokenSource.TextSource(token, "the volume's secret"));
+    return connect(fileSystem, SESSION_NAME, tokensOfCall(token));
+  }
+
+  private List<String> fileSystems(String token) throws IOException {
+    try (AdminClient client =
+        new AdminClient(metaservers(), ClientCredentials.of(tokensOfCall(token), ""))) {
+      return client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT).stream()
+          .map(status -> status.getFileSystem().getName())
+          .toList();
+    }
+  }
+
+  private TokenSource tokensOfCall(String token) {
+    return token.isEmpty() ? tokens() : new TokenSource.TextSource(token, "the volume's secret");
   }
 
   private static Path socket(String option, String text) {

@@ -15,49 +15,65 @@ import io.curvefs.proto.Csi.ValidateVolumeCapabilitiesRequest;
 import io.curvefs.proto.Csi.ValidateVolumeCapabilitiesResponse;
 import io.curvefs.proto.Csi.Volume;
 import io.curvefs.proto.Csi.VolumeCapability;
+import io.curvefs.proto.Quota;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The CSI controller service, which creates, expands and deletes dynamic volumes. It is stateless
- * and mounts nothing.
+ * The CSI controller service, which creates, expands and deletes dynamic volumes and their
+ * snapshots. It keeps its durable state in the file systems, and mounts nothing.
  */
 public final class CsiControllerService {
   private static final Logger log = LoggerFactory.getLogger(CsiControllerService.class);
 
   private final CsiSessionFactory sessions;
-  private final PerVolumeLock locks = new PerVolumeLock();
+  private final CsiCopyRunner copies = new CsiCopyRunner();
+  private final PerVolumeLock locks = new PerVolumeLock(copies::progress);
+
+  /** Lists the file systems that a call's token covers. Thread-safe. */
+  @FunctionalInterface
+  public interface FileSystemLister {
+    List<String> names(String token) throws IOException;
+  }
 
   private CsiControllerService(CsiSessionFactory sessions) {
     this.sessions = sessions;
   }
 
-  public static ServerServiceDefinition of(CsiSessionFactory sessions) {
+  public static ServerServiceDefinition of(
+      CsiSessionFactory sessions, FileSystemLister fileSystems) {
     CsiControllerService controller = new CsiControllerService(sessions);
+    CsiSnapshotService snapshots =
+        new CsiSnapshotService(sessions, fileSystems, controller.locks, controller.copies);
     return new CsiServiceBuilder("Controller")
         .addHandler(CsiMethods.CONTROLLER_CAPABILITIES, request -> capabilities())
         .addHandler(CsiMethods.CREATE, controller::create)
         .addVoidHandler(CsiMethods.DELETE, controller::delete)
         .addHandler(CsiMethods.VALIDATE, controller::validate)
         .addHandler(CsiMethods.EXPAND, controller::expand)
+        .addHandler(CsiMethods.CREATE_SNAPSHOT, snapshots::create)
+        .addVoidHandler(CsiMethods.DELETE_SNAPSHOT, snapshots::delete)
+        .addHandler(CsiMethods.LIST_SNAPSHOTS, snapshots::list)
         .build();
   }
 
   private static ControllerGetCapabilitiesResponse capabilities() {
     ControllerGetCapabilitiesResponse.Builder capabilities =
         ControllerGetCapabilitiesResponse.newBuilder();
-    capabilities
-        .addCapabilitiesBuilder()
-        .getRpcBuilder()
-        .setType(ControllerServiceCapability.RPC.Type.CREATE_DELETE_VOLUME);
-    capabilities
-        .addCapabilitiesBuilder()
-        .getRpcBuilder()
-        .setType(ControllerServiceCapability.RPC.Type.EXPAND_VOLUME);
+    for (ControllerServiceCapability.RPC.Type type :
+        List.of(
+            ControllerServiceCapability.RPC.Type.CREATE_DELETE_VOLUME,
+            ControllerServiceCapability.RPC.Type.EXPAND_VOLUME,
+            ControllerServiceCapability.RPC.Type.CREATE_DELETE_SNAPSHOT,
+            ControllerServiceCapability.RPC.Type.LIST_SNAPSHOTS,
+            ControllerServiceCapability.RPC.Type.CLONE_VOLUME)) {
+      capabilities.addCapabilitiesBuilder().getRpcBuilder().setType(type);
+    }
     return capabilities.build();
   }
 
@@ -67,37 +83,43 @@ public final class CsiControllerService {
     for (VolumeCapability capability : request.getVolumeCapabilitiesList()) {
       CsiVolumeAccess.of(capability);
     }
-    if (request.hasVolumeContentSource() || request.getAttributesCount() > 0) {
+    if (request.getAttributesCount() > 0) {
       throw CsiException.invalid(
-          "data sources and attribute classes are not supported: omit dataSource and"
-              + " volumeAttributesClassName");
+          "attribute classes are not supported: omit volumeAttributesClassName");
     }
     StorageClassParameters parameters = StorageClassParameters.of(request.getParametersMap());
     CsiVolumeHandle handle =
         CsiVolumeHandle.dynamic(parameters.fileSystem(), parameters.directory(), request.getName());
     CapacityRange range = request.getCapacityRange();
-    long wanted = bytes(range);
+    Quota quota =
+        Quota.newBuilder().setBytesMax(bytes(range)).setInodesMax(parameters.inodesMax()).build();
     long capacity =
         withLockedDirectory(
-            handle, request.getSecretsMap(), directory -> directory.create(parameters, wanted));
+            handle,
+            request.getSecretsMap(),
+            directory ->
+                request.hasVolumeContentSource()
+                    ? directory.createFrom(request.getVolumeContentSource(), quota, copies)
+                    : directory.create(parameters, quota));
     if (!fits(capacity == 0 ? Long.MAX_VALUE : capacity, range)) {
       throw new CsiException(
           Status.Code.ALREADY_EXISTS,
           handle + " already exists with a different capacity: " + capacity + " bytes");
     }
     log.info("{} exists with a capacity of {} bytes", handle, capacity);
-    return CreateVolumeResponse.newBuilder()
-        .setVolume(Volume.newBuilder().setVolumeId(handle.toString()).setCapacityBytes(capacity))
-        .build();
+    Volume.Builder volume =
+        Volume.newBuilder().setVolumeId(handle.toString()).setCapacityBytes(capacity);
+    if (request.hasVolumeContentSource()) {
+      volume.setContentSource(request.getVolumeContentSource()); // or the provisioner deletes it
+    }
+    return CreateVolumeResponse.newBuilder().setVolume(volume).build();
   }
 
   /** Deletes a dynamic volume. Any other ID succeeds without deleting anything. */
   private void delete(DeleteVolumeRequest request) throws IOException {
     CsiException.require(!request.getVolumeId().isEmpty(), "volume_id");
-    CsiVolumeHandle handle;
-    try {
-      handle = CsiVolumeHandle.parse(request.getVolumeId());
-    } catch (CsiException e) {
+    CsiVolumeHandle handle = CsiVolumeHandle.tryParse(request.getVolumeId());
+    if (handle == null) {
       return;
     }
     if (!handle.isDynamic()) {

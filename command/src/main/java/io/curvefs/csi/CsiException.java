@@ -1,5 +1,6 @@
 package io.curvefs.csi;
 
+import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.grpc.Status;
@@ -34,7 +35,13 @@ final class CsiException extends IOException {
         && refused.errorCode() == ErrorCode.NO_TOKEN) {
       return Status.UNAUTHENTICATED.withDescription(
           "authentication required: reference a secret with the key 'token' in the storage"
-              + " class or the volume; see docs/operating/kubernetes.md");
+              + " class, the snapshot class or the volume; see docs/operating/kubernetes.md");
+    }
+    if (failure instanceof TreeJobException job) {
+      String path = job.problem().getPath().toStringUtf8();
+      return code(ErrorCode.ofCode(job.problem().getErrno()))
+          .toStatus()
+          .withDescription((path.isEmpty() ? "" : path + ": ") + job.getMessage());
     }
     Status.Code code = Status.Code.INTERNAL;
     if (failure instanceof CsiException refusal) {
@@ -54,7 +61,9 @@ final class CsiException extends IOException {
       case NO_TOKEN, BAD_TOKEN -> Status.Code.UNAUTHENTICATED;
       case NOT_GRANTED, EACCES, EPERM, EROFS -> Status.Code.PERMISSION_DENIED;
       case ENOSPC, EDQUOT -> Status.Code.RESOURCE_EXHAUSTED;
-      case TIMED_OUT, UNREACHABLE, BUSY, WRONG_STATE -> Status.Code.UNAVAILABLE;
+      case EINVAL -> Status.Code.INVALID_ARGUMENT;
+      case EOPNOTSUPP -> Status.Code.FAILED_PRECONDITION;
+      case EAGAIN, TIMED_OUT, UNREACHABLE, BUSY, WRONG_STATE -> Status.Code.UNAVAILABLE;
       default -> Status.Code.INTERNAL;
     };
   }

@@ -5,11 +5,16 @@ import com.google.protobuf.MessageLite;
 import io.curvefs.proto.Csi.ControllerExpandVolumeRequest;
 import io.curvefs.proto.Csi.ControllerExpandVolumeResponse;
 import io.curvefs.proto.Csi.ControllerGetCapabilitiesResponse;
+import io.curvefs.proto.Csi.CreateSnapshotRequest;
+import io.curvefs.proto.Csi.CreateSnapshotResponse;
 import io.curvefs.proto.Csi.CreateVolumeRequest;
 import io.curvefs.proto.Csi.CreateVolumeResponse;
+import io.curvefs.proto.Csi.DeleteSnapshotRequest;
 import io.curvefs.proto.Csi.DeleteVolumeRequest;
 import io.curvefs.proto.Csi.GetPluginCapabilitiesResponse;
 import io.curvefs.proto.Csi.GetPluginInfoResponse;
+import io.curvefs.proto.Csi.ListSnapshotsRequest;
+import io.curvefs.proto.Csi.ListSnapshotsResponse;
 import io.curvefs.proto.Csi.NodeGetCapabilitiesResponse;
 import io.curvefs.proto.Csi.NodeGetInfoResponse;
 import io.curvefs.proto.Csi.NodeGetVolumeStatsRequest;
@@ -66,6 +71,19 @@ public final class CsiMethods {
               "Controller/ControllerExpandVolume",
               ControllerExpandVolumeRequest.getDefaultInstance(),
               ControllerExpandVolumeResponse.getDefaultInstance());
+  public static final MethodDescriptor<CreateSnapshotRequest, CreateSnapshotResponse>
+      CREATE_SNAPSHOT =
+          unary(
+              "Controller/CreateSnapshot",
+              CreateSnapshotRequest.getDefaultInstance(),
+              CreateSnapshotResponse.getDefaultInstance());
+  public static final MethodDescriptor<DeleteSnapshotRequest, Nothing> DELETE_SNAPSHOT =
+      unary("Controller/DeleteSnapshot", DeleteSnapshotRequest.getDefaultInstance(), NOTHING);
+  public static final MethodDescriptor<ListSnapshotsRequest, ListSnapshotsResponse> LIST_SNAPSHOTS =
+      unary(
+          "Controller/ListSnapshots",
+          ListSnapshotsRequest.getDefaultInstance(),
+          ListSnapshotsResponse.getDefaultInstance());
 
   public static final MethodDescriptor<Nothing, NodeGetCapabilitiesResponse> NODE_CAPABILITIES =
       unary("Node/NodeGetCapabilities", NOTHING, NodeGetCapabilitiesResponse.getDefaultInstance());

@@ -1,5 +1,6 @@
 package io.curvefs.csi;
 
+import io.curvefs.client.tree.TreeJobContext;
 import io.grpc.Server;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -20,6 +21,8 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -33,6 +36,10 @@ public final class CsiServer implements AutoCloseable {
 
   private final EventLoopGroup loop =
       new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
+
+  /** Calls run tree jobs, which need a large stack for deep trees. */
+  private final ExecutorService calls = Executors.newCachedThreadPool(TreeJobContext::newThread);
+
   private final Server server;
 
   /**
@@ -48,6 +55,7 @@ public final class CsiServer implements AutoCloseable {
             .bossEventLoopGroup(loop)
             .workerEventLoopGroup(loop)
             .withChildOption(ChannelOption.SO_KEEPALIVE, null) // a TCP-only option
+            .executor(calls)
             .addServices(services)
             .build()
             .start();

@@ -2,27 +2,15 @@ package io.curvefs.csi;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.paths.DirectoryPathResolver;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.tree.RemoveJob;
-import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
-import io.curvefs.proto.FileType;
+import io.curvefs.proto.Csi.VolumeContentSource;
 import io.curvefs.proto.Quota;
-import io.curvefs.proto.RemoveTree;
-import io.curvefs.proto.SetXattr;
 import io.grpc.Status;
 import java.io.IOException;
-import java.util.List;
 import java.util.Map;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Accesses the directory of a CSI volume through its own session. A dynamic volume's directory has
@@ -33,31 +21,17 @@ import org.jspecify.annotations.Nullable;
 final class CsiVolumeDirectory implements AutoCloseable {
   private static final ByteString MARK = ByteString.copyFromUtf8("trusted.csi.volume");
   private static final int PARENT_MODE = 0755;
-  private static final int REMOVAL_THREADS = 8;
 
   private final CsiVolumeHandle handle;
-  private final MetaClient meta;
+  private final CsiSession session;
   private final NamespaceClient namespace;
 
   CsiVolumeDirectory(
       CsiSessionFactory sessions, CsiVolumeHandle handle, Map<String, String> secrets)
       throws IOException {
     this.handle = handle;
-    this.meta = sessions.open(handle.fileSystem(), CsiSessionFactory.token(secrets));
-    this.namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
-  }
-
-  /** Returns the directory, or null if it does not exist. */
-  private @Nullable InodeId find() throws ErrorCodeException {
-    try {
-      return new DirectoryPathResolver(namespace).find(ByteString.copyFromUtf8(handle.path()));
-    } catch (ErrorCodeException e) {
-      if (List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.ESTALE, ErrorCode.ENAMETOOLONG)
-          .contains(e.errorCode())) {
-        return null;
-      }
-      throw e;
-    }
+    this.session = new CsiSession(sessions, handle.fileSystem(), secrets);
+    this.namespace = session.namespace();
   }
 
   /**
@@ -67,79 +41,78 @@ final class CsiVolumeDirectory implements AutoCloseable {
    */
   @CanIgnoreReturnValue
   InodeId require() throws IOException {
-    InodeId directory = find();
-    if (directory == null) {
-      throw new CsiException(
-          Status.Code.NOT_FOUND,
-          ("%s is not a directory in '%s': create it, or correct the volumeHandle; symbolic"
-                  + " links are not followed")
-              .formatted(handle.path(), handle.fileSystem()));
-    }
-    return directory;
+    return session.require(handle);
   }
 
   /**
    * Creates the volume unless it exists. It is built under a hidden name, where a retried call
    * resumes.
    *
-   * @param bytesMax 0 for no limit
-   * @return the volume's actual limit
+   * @return the volume's actual limit in bytes; 0 for none
    */
-  long create(StorageClassParameters parameters, long bytesMax) throws IOException {
-    InodeId existing = find();
-    if (existing != null) {
-      requireMark(existing, Status.Code.ALREADY_EXISTS);
-      return quota(existing).getBytesMax();
+  long create(StorageClassParameters parameters, Quota quota) throws IOException {
+    if (session.find(handle.path()) == null) {
+      InodeId parent = ensureParent();
+      String hidden = "." + name().toStringUtf8() + ".new";
+      Create.Builder create =
+          Create.newBuilder()
+              .setMode(parameters.mode())
+              .setUid(parameters.uid())
+              .setGid(parameters.gid());
+      mark(session.ensureDirectory(parent, hidden, create), quota);
+      namespace.mutator().renameNoReplace(parent, ByteString.copyFromUtf8(hidden), parent, name());
     }
-    if (!meta.supportsExtendedFeatures()) {
+    return capacityIfMadeFrom("");
+  }
+
+  /** Like {@link #create}, with the contents, mode and owner of a snapshot or another volume. */
+  long createFrom(VolumeContentSource content, Quota quota, CsiCopyRunner copies)
+      throws IOException {
+    CsiVolumeCopy copy = new CsiVolumeCopy(session, handle, content);
+    if (session.find(handle.path()) == null) {
+      copies.run(
+          handle,
+          session,
+          jobs -> {
+            InodeId parent = ensureParent();
+            InodeId work = copy.build(parent, quota, jobs);
+            ByteString tree = ByteString.copyFromUtf8(CsiVolumeCopy.TREE);
+            InodeId directory = namespace.fetchChild(work, tree);
+            session.setAttribute(directory, CsiSession.SOURCE, copy.source().toString());
+            mark(directory, quota);
+            namespace.mutator().renameNoReplace(work, tree, parent, name());
+          });
+    }
+    copy.cleanUp();
+    return capacityIfMadeFrom(copy.source().toString());
+  }
+
+  private InodeId ensureParent() throws IOException {
+    if (!namespace.meta().supportsExtendedFeatures()) {
       throw new CsiException(
           Status.Code.FAILED_PRECONDITION,
           "some metaservers run an older version without quotas: upgrade all of them");
     }
     InodeId parent = InodeId.ROOT;
     for (String name : handle.names().subList(0, handle.names().size() - 1)) {
-      parent = ensureDirectory(parent, name, Create.newBuilder().setMode(PARENT_MODE));
+      parent = session.ensureDirectory(parent, name, Create.newBuilder().setMode(PARENT_MODE));
     }
-    String hidden = "." + name().toStringUtf8() + ".new";
-    InodeId directory =
-        ensureDirectory(
-            parent,
-            hidden,
-            Create.newBuilder()
-                .setMode(parameters.mode())
-                .setUid(parameters.uid())
-                .setGid(parameters.gid()));
-    meta.quotas()
-        .set(
-            directory,
-            Quota.newBuilder().setBytesMax(bytesMax).setInodesMax(parameters.inodesMax()).build());
-    namespace.setXattr(
-        SetXattr.newBuilder().setInode(directory.value()).setName(MARK).setValue(mark()));
-    namespace.mutator().renameNoReplace(parent, ByteString.copyFromUtf8(hidden), parent, name());
-    return bytesMax;
+    return parent;
   }
 
-  private InodeId ensureDirectory(InodeId parent, String name, Create.Builder create)
-      throws IOException {
-    ByteString bytes = ByteString.copyFromUtf8(name);
-    try {
-      return namespace
-          .mutator()
-          .create(create.setParent(parent.value()).setName(bytes).setType(FileType.DIRECTORY))
-          .id();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.EEXIST) {
-        throw e;
-      }
+  private void mark(InodeId directory, Quota quota) throws IOException {
+    namespace.meta().quotas().set(directory, quota);
+    session.setAttribute(directory, MARK, handle.toString());
+  }
+
+  private long capacityIfMadeFrom(String source) throws IOException {
+    InodeId directory = require();
+    requireMark(directory, Status.Code.ALREADY_EXISTS);
+    if (!session.attribute(directory, CsiSession.SOURCE).equals(source)) {
+      throw new CsiException(
+          Status.Code.ALREADY_EXISTS, handle + " already exists with a different data source");
     }
-    InodeId existing = namespace.fetchChild(parent, bytes);
-    if (!namespace.attributes(existing).isDirectory()) {
-      throw CsiException.invalid(
-          ("'%s' in the path of %s is not a directory: choose another path; symbolic links"
-                  + " are not followed")
-              .formatted(name, handle));
-    }
-    return existing;
+    return quota(directory).getBytesMax();
   }
 
   /**
@@ -152,38 +125,22 @@ final class CsiVolumeDirectory implements AutoCloseable {
     requireMark(directory, Status.Code.FAILED_PRECONDITION);
     Quota quota = quota(directory);
     if (quota.getBytesMax() != 0 && quota.getBytesMax() < bytesMax) {
-      meta.quotas().set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
+      namespace.meta().quotas().set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
     }
     return Math.max(bytesMax, quota.getBytesMax());
   }
 
   /** Removes the volume and its contents, if it exists. The marker is removed last. */
   void delete() throws IOException {
-    InodeId directory = find();
+    InodeId directory = session.find(handle.path());
     if (directory != null) {
       requireMark(directory, Status.Code.FAILED_PRECONDITION);
-      InodeId parent = new InodeId(namespace.attributes(directory).parent());
-      RemoveTree tree = RemoveTree.newBuilder().setName(name()).build();
-      try {
-        new TreeJobContext(JobCaller.ROOT, parent, REMOVAL_THREADS)
-            .run(new RemoveJob(namespace, tree, (from, removed) -> {}));
-      } catch (TreeJobException e) {
-        throw new ErrorCodeException(
-            ErrorCode.ofCode(e.problem().getErrno()), String.valueOf(e.getMessage()));
-      }
-      if (find() != null) {
-        throw new CsiException(
-            Status.Code.FAILED_PRECONDITION,
-            "%s is still being written to: stop its writers; a retry removes the rest"
-                .formatted(handle));
-      }
+      session.remove(handle.path());
     }
   }
 
   private void requireMark(InodeId directory, Status.Code otherwise) throws IOException {
-    if (!handle.isDynamic()
-        || !meta.reads().xattrNames(directory).contains(MARK)
-        || !meta.reads().xattr(directory, MARK).equals(mark())) {
+    if (!handle.isDynamic() || !session.attribute(directory, MARK).equals(handle.toString())) {
       throw new CsiException(
           otherwise,
           ("%s in '%s' was not created by the driver and is left untouched: move it away,"
@@ -196,16 +153,12 @@ final class CsiVolumeDirectory implements AutoCloseable {
     return namespace.freshAttributes(directory).extras().getQuota();
   }
 
-  private ByteString mark() {
-    return ByteString.copyFromUtf8(handle.toString());
-  }
-
   private ByteString name() {
     return ByteString.copyFromUtf8(handle.names().get(handle.names().size() - 1));
   }
 
   @Override
   public void close() {
-    meta.close();
+    session.close();
   }
 }

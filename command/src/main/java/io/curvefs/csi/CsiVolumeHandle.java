@@ -9,6 +9,7 @@ import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The ID of a CSI volume, {@code [LABEL:]FSNAME/PATH}. It contains no metaserver address, and its
@@ -66,6 +67,15 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
     throw new CsiException(Status.Code.NOT_FOUND, "'" + id + "' is not a valid volume ID: " + why);
   }
 
+  /** Returns null if the ID is empty or malformed. */
+  static @Nullable CsiVolumeHandle tryParse(String id) {
+    try {
+      return parse(id);
+    } catch (CsiException e) {
+      return null;
+    }
+  }
+
   /**
    * Returns the handle of the dynamic volume for a name chosen by the orchestrator.
    *
@@ -74,7 +84,7 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
   static CsiVolumeHandle dynamic(String fileSystem, String directory, String name)
       throws CsiException {
     List<String> names = new ArrayList<>(split(directory));
-    names.add(PLAIN.matcher(name).matches() ? name : shortened(name));
+    names.add(directoryName(name));
     CsiVolumeHandle handle;
     try {
       handle = new CsiVolumeHandle(DYNAMIC, fileSystem, names);
@@ -90,6 +100,11 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
               + " bytes: choose a shorter directory");
     }
     return handle;
+  }
+
+  /** Returns the file name for a name chosen by the orchestrator. */
+  static String directoryName(String name) {
+    return PLAIN.matcher(name).matches() ? name : shortened(name);
   }
 
   private static List<String> split(String path) {
@@ -123,6 +138,11 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
   /** Returns the path from the file system's root, with a leading slash. */
   String path() {
     return "/" + String.join("/", names);
+  }
+
+  /** Returns the path without its last component and slash. */
+  String parentPath() {
+    return path().substring(0, path().lastIndexOf('/'));
   }
 
   @Override

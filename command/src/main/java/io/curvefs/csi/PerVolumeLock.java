@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 
 /**
  * Allows one call at a time per volume or path, so a hung call ties up only one thread however
@@ -17,6 +18,17 @@ final class PerVolumeLock {
 
   @GuardedBy("this")
   private final Set<Object> locked = new HashSet<>();
+
+  private final Function<Object, String> progress;
+
+  PerVolumeLock() {
+    this(subject -> "");
+  }
+
+  /** Takes what to append to "still in progress" for a subject. The function must not block. */
+  PerVolumeLock(Function<Object, String> progress) {
+    this.progress = progress;
+  }
 
   @FunctionalInterface
   interface LockedCall<T> {
@@ -60,7 +72,11 @@ final class PerVolumeLock {
       if (left <= 0) {
         throw new CsiException(
             Status.Code.ABORTED,
-            "an earlier call for " + subject + " is still in progress: try again later");
+            "an earlier call for "
+                + subject
+                + " is still in progress"
+                + progress.apply(subject)
+                + ": try again later");
       }
       try {
         TimeUnit.NANOSECONDS.timedWait(this, left);

@@ -16,7 +16,7 @@ record StorageClassParameters(
       List.of("fileSystem", "directory", "mode", "uid", "gid", "inodes");
 
   /** The prefix of the parameters that Kubernetes adds automatically. */
-  private static final String RESERVED = "csi.storage.k8s.io/";
+  static final String RESERVED = "csi.storage.k8s.io/";
 
   private static final long ID_MAX = 0xFFFF_FFFEL;
 

@@ -555,6 +555,9 @@ class CsiTest {
             Stream.of(
                     "CreateVolume",
                     "DeleteVolume",
+                    "CreateSnapshot",
+                    "DeleteSnapshot",
+                    "ListSnapshots",
                     "ControllerValidateVolumeCapabilities",
                     "ControllerExpandVolume",
                     "NodeStageVolume",
@@ -578,7 +581,7 @@ class CsiTest {
             .ok()
             .out();
     System.out.println(said.substring(said.lastIndexOf("\nRan ")));
-    assertThat(said).containsPattern("SUCCESS! -- [3-9]\\d Passed \\| 0 Failed");
+    assertThat(said).containsPattern("SUCCESS! -- [5-9]\\d Passed \\| 0 Failed");
   }
 
   /** Fails the test unless a program is on the PATH. */

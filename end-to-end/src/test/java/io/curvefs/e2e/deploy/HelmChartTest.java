@@ -155,6 +155,40 @@ class HelmChartTest {
   }
 
   @Test
+  void snapshots_are_optional_because_they_need_crds() {
+    assertThat(template("--set", WITH_METASERVERS).ok().out()).doesNotContain("snapshot");
+    String enabled = "snapshots.enabled=true,";
+    assertThat(template("--set", WITH_METASERVERS + enabled + "snapshots.className=").ok().out())
+        .contains("name: snapshotter", "volumesnapshotcontents/status")
+        .doesNotContain("VolumeSnapshotClass");
+    assertThat(render("snapshotclass", enabled + "snapshots.deletionPolicy=Retain"))
+        .contains("driver: csi.curvefs.io", "deletionPolicy: Retain")
+        .contains(
+            "/snapshotter-secret-name: \"curvefs-token\"",
+            "/snapshotter-list-secret-namespace: \"curvefs\"");
+    assertThat(render("snapshotclass", enabled + "tokenSecret=")).doesNotContain("parameters");
+    assertRejected(enabled + "controller.enabled=false", "needs controller.enabled");
+  }
+
+  @Test
+  void the_controller_can_be_given_access_to_the_bucket() {
+    assertThat(
+            render(
+                "controller",
+                "mounter.s3Ca.configMap=company,controller.env[0].name=A,"
+                    + "controller.envFrom[0].secretRef.name=keys,controller.podLabels.use=true"))
+        .containsSubsequence(
+            "\"use\": \"true\"",
+            "- {\"name\":\"A\"}",
+            "envFrom: [{",
+            "/etc/curvefs/s3-ca.pem",
+            "name: provisioner",
+            "\"company\"");
+    assertThat(render("rbac", "controller.serviceAccountAnnotations.role=r"))
+        .contains("annotations: {\"role\":\"r\"}");
+  }
+
+  @Test
   void an_open_cluster_needs_no_secret() {
     assertThat(
             template(
@@ -239,7 +273,7 @@ class HelmChartTest {
   @Test
   void every_container_has_the_pull_policy_and_resources() {
     String values =
-        "imagePullPolicy=Never,sidecars.registrar=r,memcached.enabled=true,memcached.listen=nodeIP";
+        "snapshots.enabled=true,imagePullPolicy=Never,sidecars.registrar=r,memcached.enabled=true,memcached.listen=nodeIP";
     String manifests = template("--set", WITH_METASERVERS + values).ok().out();
     assertThat(lines(manifests, "image:"))
         .hasSameSizeAs(lines(manifests, "imagePullPolicy: Never"))
@@ -290,6 +324,6 @@ class HelmChartTest {
     assertThat(
             Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}").ok().out())
         .contains("--role=controller", "name: registrar", "maxSurge: 1,", "--handover-wait=21600")
-        .doesNotContain("StatefulSet", "--memory");
+        .doesNotContain("StatefulSet", "--memory", "snapshot");
   }
 }

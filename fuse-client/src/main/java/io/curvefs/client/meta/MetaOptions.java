@@ -72,6 +72,18 @@ public record MetaOptions(
         others);
   }
 
+  public MetaOptions withKnownFiles(int files) {
+    return new MetaOptions(
+        attributeTimeout,
+        entryTimeout,
+        negativeTimeout,
+        openCache,
+        operationMax,
+        files,
+        leases,
+        tokens);
+  }
+
   /**
    * Returns how long a name may be resolved from a cache without a lease; zero by default. A file's
    * name is part of close-to-open consistency, so only {@code open_cache} lets it be stale. The

@@ -40,7 +40,7 @@ import java.util.concurrent.TimeoutException;
  * source's chunk is marked as shared if it still exists. Deleting either side then spares the
  * other.
  *
- * @param snapshots the directory that will hold the snapshot
+ * @param snapshots the tree's own snapshot directory, which is left out
  */
 record SnapshotCloneMode(
     TreeView source,

@@ -154,7 +154,7 @@ public final class SnapshotCreateJob implements TreeJob {
       step.count(SnapshotCounts.PAUSE_MILLIS, view.pause().toMillis());
       step.count(CloneCounts.FOUND, 1);
       CloneMode mode =
-          new SnapshotCloneMode(view, namespace.forSnapshotJob(), trees, step, step.directory());
+          new SnapshotCloneMode(view, namespace.forSnapshotJob(), trees, step, ownSnapshots(step));
       InodeId top = mode.makeDirectory(step.directory(), staging.name(), found.get(0).getInode());
       new TreeClone(mode, step, top, Set.of())
           .fill(found.get(0), new CloneDirectory(top, ByteString.EMPTY, false), 0);
@@ -170,6 +170,16 @@ public final class SnapshotCreateJob implements TreeJob {
           .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0))
           .build();
     }
+  }
+
+  /** A given tree is the root of a volume, whose pods keep their snapshots inside it. */
+  private InodeId ownSnapshots(TreeJobContext step) throws ErrorCodeException {
+    InodeId inside =
+        givenTree == null
+            ? null
+            : RestoreStaging.find(
+                namespace, givenTree, SnapshotLayout.directoryName(ByteString.EMPTY));
+    return inside == null ? step.directory() : inside;
   }
 
   /** Does not throw, so that the command reports the original failure. */

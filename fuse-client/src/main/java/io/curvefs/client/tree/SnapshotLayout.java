@@ -18,6 +18,9 @@ public final class SnapshotLayout {
   /** The prefix of a snapshot's {@link StagingName} while it is built or deleted. */
   public static final String STAGING_PREFIX = ".curvefs-snapshot-";
 
+  /** Snapshots leave out directories whose names have this prefix. */
+  public static final String EXCLUDED_PREFIX = RestoreStaging.PREFIX;
+
   private static final int NAME_BYTES_MAX = 255;
 
   private SnapshotLayout() {}

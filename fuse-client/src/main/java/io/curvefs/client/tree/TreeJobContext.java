@@ -77,7 +77,8 @@ public final class TreeJobContext {
     this.spareWorkers = new Semaphore(threads - 1, true);
   }
 
-  static Thread newThread(Runnable work) {
+  /** Returns a daemon thread with enough stack to run a job. */
+  public static Thread newThread(Runnable work) {
     Thread thread = new Thread(null, work, "tree-job", STACK_BYTES);
     thread.setDaemon(true);
     return thread;
