@@ -50,6 +50,18 @@ groups:
           summary: 'The metaserver at {{ $labels.instance }} cannot upload the small writes of group {{ $labels.group }}'
           description: Only the metaservers have this data. See the metaserver's log, and check its access to the bucket.
 
+      # Only the coordinator's leader has these series, so they are aggregated to survive a leader change.
+      - alert: CurveFSBackupOld
+        expr: |
+          max without (instance, server_id, version, pod) (
+            curvefs_backup_age_seconds > 2 * (curvefs_backup_interval_seconds > 0)
+            or curvefs_backup_age_seconds > 2 * 86400 and curvefs_backup_interval_seconds == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'File system {{ $labels.file_system }} has had no backup for {{ $value | humanizeDuration }}'
+          description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
+
   - name: curvefs-mounts
     rules:
       - alert: CurveFSStoreAway

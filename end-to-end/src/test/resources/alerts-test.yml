@@ -21,6 +21,33 @@ tests:
               summary: "Raft group 1 has no leader"
               description: "Its files cannot be looked up or changed. Start the metaservers that 'curvefs cluster' shows as down."
 
+  - name: an old backup fires across a leader change; a lengthened interval and nightly manual backups do not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_backup_age_seconds{job="c",instance="s1",file_system="failing"}', values: '10800x9 stale'}
+      - {series: 'curvefs_backup_interval_seconds{job="c",instance="s1",file_system="failing"}', values: '3600x9 stale'}
+      - {series: 'curvefs_backup_age_seconds{job="c",instance="s2",file_system="failing"}', values: '_x10 10800x20'}
+      - {series: 'curvefs_backup_interval_seconds{job="c",instance="s2",file_system="failing"}', values: '_x10 3600x20'}
+      - {series: 'curvefs_backup_age_seconds{job="c",instance="s2",file_system="large"}', values: '10800x30'}
+      - {series: 'curvefs_backup_interval_seconds{job="c",instance="s2",file_system="large"}', values: '9000x30'}
+      - {series: 'curvefs_backup_age_seconds{job="c",instance="s2",file_system="nightly"}', values: '86400x30'}
+      - {series: 'curvefs_backup_interval_seconds{job="c",instance="s2",file_system="nightly"}', values: '0x30'}
+      - {series: 'curvefs_backup_age_seconds{job="c",instance="s2",file_system="forgotten"}', values: '259200x30'}
+      - {series: 'curvefs_backup_interval_seconds{job="c",instance="s2",file_system="forgotten"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CurveFSBackupOld, exp_alerts: []}
+      - eval_time: 20m
+        alertname: CurveFSBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', file_system: 'failing'}
+            exp_annotations:
+              summary: "File system failing has had no backup for 3h 0m 0s"
+              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
+          - exp_labels: {severity: warning, job: 'c', file_system: 'forgotten'}
+            exp_annotations:
+              summary: "File system forgotten has had no backup for 3d 0h 0m 0s"
+              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
+
   - name: a metaserver that is down is told, a mount that has ended is not
     interval: 1m
     input_series:

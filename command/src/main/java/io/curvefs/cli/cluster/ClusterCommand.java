@@ -1,6 +1,7 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.BackupStatusReport;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import java.time.Instant;
@@ -13,10 +14,12 @@ import picocli.CommandLine.Option;
     description = {
       "Show cluster health, and manage metaservers and tokens. Without a subcommand,"
           + " shows each metaserver's state, leader count, replication lag and free disk"
-          + " space, then 'healthy' or each problem with its fix.",
+          + " space, the age of each file system's last backup,"
+          + " then 'healthy' or each problem with its fix.",
       "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
           + " a Raft group has no leader, or fewer replicas than the servers allow; if"
-          + " small writes have waited a minute for their upload; or if a"
+          + " small writes have waited a minute for their upload; if automatic backups"
+          + " fail and the last backup is two intervals old; or if a"
           + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
           + " full (below 2 GiB)."
     },
@@ -42,6 +45,8 @@ public final class ClusterCommand extends MetaServerRequestCommand {
       JsonOutput.print(ClusterStatusFormatter.toJson(view.servers()));
     } else {
       System.out.println(ClusterStatusFormatter.table(view.servers()));
+      view.fileSystems()
+          .forEach(status -> BackupStatusReport.summary(status).ifPresent(System.out::println));
       verdict.lines().forEach(System.out::println);
     }
     return verdict.isHealthy() ? 0 : 1;

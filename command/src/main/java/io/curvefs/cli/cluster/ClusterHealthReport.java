@@ -3,10 +3,12 @@ package io.curvefs.cli.cluster;
 import io.curvefs.cli.cluster.ReportedClusterStatus.InlineBacklog;
 import io.curvefs.cli.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.cli.cluster.ReportedClusterStatus.ServerHealthState;
+import io.curvefs.cli.support.BackupStatusReport;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaMove;
@@ -99,6 +101,7 @@ final class ClusterHealthReport {
     noteLeaving();
     notePause(now);
     checkBacklog();
+    view.fileSystems().forEach(this::checkBackups);
     view.fileSystems()
         .forEach(status -> SmallWritesReport.suspension(status).ifPresent(notes::add));
   }
@@ -157,6 +160,12 @@ final class ClusterHealthReport {
               + names(stuck, "and")
               + ", then restore write access to the bucket or correct its endpoint or keys with 'curvefs fs set'");
     }
+  }
+
+  private void checkBackups(FileSystemStatus status) {
+    List<String> lines = BackupStatusReport.isOverdue(status) ? problems : notes;
+    BackupStatusReport.failure(status).ifPresent(lines::add);
+    BackupStatusReport.holdLimitWarning(status).ifPresent(notes::add);
   }
 
   private void checkLeaders() {

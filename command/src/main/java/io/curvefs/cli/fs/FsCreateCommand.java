@@ -90,6 +90,13 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
               + " background. Default: on with --bucket, unless --sse is set")
   private @Nullable OnOff smallWrites;
 
+  @Option(
+      names = "--backup-interval",
+      paramLabel = "TIME|off",
+      description =
+          "How often the metaservers back up the metadata to the bucket, such as 30m or 6h. Default: 1h with --bucket")
+  private @Nullable String backupInterval;
+
   @ArgGroup(exclusive = false)
   private @Nullable ReadOnlyKeyOptions readOnlyKeys;
 
@@ -118,6 +125,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
             .setName(name)
             .setSmallWrites(eligible && smallWrites != OnOff.OFF)
             .setCacheCluster(cacheCluster)
+            .setBackupIntervalSeconds(backupIntervalSeconds())
             .setTrashSeconds(DurationFormat.secondsOrOff("--trash", trash));
     if (readOnlyKeys != null) {
       if (onVolumes != null) {
@@ -137,6 +145,18 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       }
     }
     return 0;
+  }
+
+  private int backupIntervalSeconds() {
+    if (backupInterval == null) {
+      return onVolumes == null ? BucketBackupClient.DEFAULT_INTERVAL_SECONDS : 0;
+    }
+    int seconds = DurationFormat.secondsOrOff("--backup-interval", backupInterval);
+    if (seconds > 0 && onVolumes != null) {
+      throw new IllegalArgumentException(
+          "a file system on volumes has no bucket to store backups in: omit --backup-interval, and use 'curvefs backup FILE'");
+    }
+    return seconds;
   }
 
   private void createInBucket(AdminClient client, CreateFsRequest.Builder request, String named)
@@ -164,6 +184,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
               + name
               + " --small-writes on'");
     }
+    BucketBackupClient.warnAboutInterval(client, name, request.getBackupIntervalSeconds());
   }
 
   /** The metaserver probes the bucket, because this host may have no access to it. */

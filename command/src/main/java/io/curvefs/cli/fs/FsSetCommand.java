@@ -42,6 +42,13 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     private @Nullable String trash;
 
     @Option(
+        names = "--backup-interval",
+        paramLabel = "TIME|off",
+        description =
+            "How often the metaservers back up the metadata to the bucket, such as 30m or 6h.")
+    private @Nullable String backupInterval;
+
+    @Option(
         names = "--hold-limit",
         paramLabel = "TIME|off",
         description =
@@ -92,6 +99,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     }
     if (setting.holdLimit != null) {
       setHoldLimit(DurationFormat.secondsOrOff("--hold-limit", setting.holdLimit));
+    }
+    if (setting.backupInterval != null) {
+      setBackupInterval(DurationFormat.secondsOrOff("--backup-interval", setting.backupInterval));
     }
     if (setting.trash != null) {
       setTrash(setting.trash);
@@ -176,6 +186,17 @@ final class FsSetCommand extends FileSystemArgumentCommand {
             : "read-only tokens no longer receive the write keys of '"
                 + name
                 + "'; replace the write keys if such a token has already been used");
+  }
+
+  private void setBackupInterval(int seconds) throws IOException {
+    try (AdminClient client = connect()) {
+      BucketBackupClient.setInterval(client, name, seconds);
+      System.out.println(
+          seconds == 0
+              ? "automatic backups of '" + name + "' are off; existing backups are kept"
+              : "'" + name + "' is backed up to its bucket every " + DurationFormat.text(seconds));
+      BucketBackupClient.warnAboutInterval(client, name, seconds);
+    }
   }
 
   private void setSmallWrites(boolean enabled) throws IOException {

@@ -1,5 +1,6 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.cli.fs.BucketBackupClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
@@ -180,6 +181,7 @@ public final class Quickstart {
             .setName(QuickstartSettings.FILE_SYSTEM)
             .setUuid(UUID.randomUUID().toString())
             .setSmallWrites(true)
+            .setBackupIntervalSeconds(BucketBackupClient.DEFAULT_INTERVAL_SECONDS)
             .setObjectStore(store);
     callCoordinator(settings, CoordinateRequest.newBuilder().setCreateFs(create));
     System.out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);

@@ -67,6 +67,7 @@ public final class FileSystemStatusReport {
       described.put("hold_limit_seconds", HoldStates.limit(fileSystem.getHolds()).toSeconds());
       described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
       SmallWritesReport.addTo(described, status);
+      BackupStatusReport.addTo(described, status);
     }
     return described
         .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())

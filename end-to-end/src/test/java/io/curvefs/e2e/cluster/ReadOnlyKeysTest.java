@@ -52,6 +52,7 @@ class ReadOnlyKeysTest {
               "--endpoint=" + s3.endpoint(),
               "--access-key=writer",
               "--secret-key=one",
+              "--backup-interval=off",
               Cluster.NO_SMALL_WRITES)
           .ok();
       Mount writing = cluster.mount("train", "cache_size=0");

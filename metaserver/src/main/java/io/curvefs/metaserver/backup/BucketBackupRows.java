@@ -98,6 +98,9 @@ public final class BucketBackupRows {
     if (stored.hasSmallWrites()) {
       allowed.setSmallWrites(stored.getSmallWrites());
     }
+    if (stored.getHolds().hasLimitSeconds()) {
+      allowed.getHoldsBuilder().setLimitSeconds(stored.getHolds().getLimitSeconds());
+    }
     if (stored.hasReadOnlyKeys()) {
       allowed.setReadOnlyKeys(BucketKeys.getDefaultInstance());
     }

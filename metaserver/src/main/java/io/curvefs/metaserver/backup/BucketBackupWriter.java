@@ -31,6 +31,7 @@ public final class BucketBackupWriter implements AutoCloseable {
   private final FastGzipStream gzip;
   private final BackupWriter writer;
   private boolean mayBePublished;
+  private boolean isPublished;
 
   public BucketBackupWriter(BucketBackups bucket, String name, int fileSystem, BackupHeader header)
       throws IOException {
@@ -87,14 +88,17 @@ public final class BucketBackupWriter implements AutoCloseable {
         .store()
         .putAndWait(
             bucket.manifestKey(name), List.of(BackupManifestCodec.encode(manifest.build())));
+    isPublished = true;
   }
 
-  /** Deletes the parts, unless a manifest may refer to them. */
+  /** Withdraws an unpublished backup. The parts stay if a delayed manifest may still arrive. */
   @Override
   public void close() throws IOException {
     gzip.releaseDeflater();
     if (!mayBePublished) {
       parts.abort();
+    } else if (!isPublished) {
+      bucket.store().delete(List.of(bucket.manifestKey(name)));
     }
   }
 

@@ -65,6 +65,8 @@ final class CoordinatorAccessPolicy {
           RENEW_HOLD,
           GET_HOLDS,
           SET_TRASH,
+          SET_BACKUP_INTERVAL,
+          BACK_UP_NOW,
           SET_SMALL_WRITES,
           SET_BUCKET_KEYS,
           SET_READ_ONLY_KEYS,

@@ -272,6 +272,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     if (wanted.hasReadOnlyKeys()) {
       change = ReadOnlyKeyChanges.raising(change, coordinator.tables());
     }
+    BucketBackupChanges.enableIfSupported(change, request, coordinator.tables());
     CoordinatorOutcome outcome = steps.propose(leaderTerm, change);
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());

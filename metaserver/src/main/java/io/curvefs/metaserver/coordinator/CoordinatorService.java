@@ -43,6 +43,7 @@ public final class CoordinatorService {
   private final CoordinatorJobRunner jobs;
   private final SessionExpiryJob sessions;
   private final BalanceStepExecutor balance;
+  private final BucketBackupJob backups;
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final VolumeRequestHandler volumes;
@@ -67,6 +68,7 @@ public final class CoordinatorService {
       SessionExpiryJob sessions,
       SmallWritesJob smallWrites,
       BalanceStepExecutor balance,
+      BucketBackupJob backups,
       ReplicaMover moves,
       ServerDrainer leaving,
       ViewService views,
@@ -78,6 +80,7 @@ public final class CoordinatorService {
     this.sessions = sessions;
     this.smallWrites = new SmallWritesRequestHandler(coordinator, smallWrites);
     this.balance = balance;
+    this.backups = backups;
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
@@ -155,6 +158,10 @@ public final class CoordinatorService {
               leaderTerm, request.getRenewHold().getFileSystem(), request.getRenewHold().getId());
       case GET_HOLDS -> coordinator.query(tables -> HoldService.get(tables, request.getGetHolds()));
       case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
+      case SET_BACKUP_INTERVAL ->
+          BucketBackupChanges.setInterval(coordinator, leaderTerm, request.getSetBackupInterval());
+      case BACK_UP_NOW ->
+          coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
       case SET_BUCKET ->
@@ -224,13 +231,15 @@ public final class CoordinatorService {
     return reply.build();
   }
 
-  private static CoordinateReply list(
+  private CoordinateReply list(
       Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
+      FileSystemStatus.Builder status = FileSystemStatus.newBuilder();
+      backups.status(fileSystem).ifPresent(status::setBackup);
       reply.addFileSystems(
-          FileSystemStatus.newBuilder()
+          status
               .setFileSystem(FileSystemSecrets.redacted(fileSystem))
               .addAllSessions(
                   tables.sessionsOf(fileSystem.getId()).stream()

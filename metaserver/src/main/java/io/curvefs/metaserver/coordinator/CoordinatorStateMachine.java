@@ -86,6 +86,8 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
           SmallWritesChanges.advance(change.getAdvanceSmallWrites(), tables, rows);
       case SET_SESSION_SUPPORT ->
           SmallWritesChanges.setSupport(change.getSetSessionSupport(), tables, rows);
+      case UPDATE_BUCKET_BACKUPS ->
+          BucketBackupChanges.apply(change.getUpdateBucketBackups(), tables, rows);
       case SET_OBJECT_STORE -> setObjectStore(change.getSetObjectStore(), tables, rows);
       case SET_READ_ONLY_KEYS -> ReadOnlyKeyChanges.set(change.getSetReadOnlyKeys(), tables, rows);
       case JOIN_SERVER -> ServerTableApplier.join(change.getJoinServer(), tables, rows);

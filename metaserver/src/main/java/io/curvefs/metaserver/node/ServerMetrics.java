@@ -273,6 +273,10 @@ public final class ServerMetrics implements AutoCloseable {
     return hosted.computeIfAbsent(group, absent -> new CopyOnWriteArrayList<>());
   }
 
+  public BackupMetrics newBackupMetrics() {
+    return new BackupMetrics(registry);
+  }
+
   /** Registers a process-wide gauge. */
   public void gauge(String name, LongSupplier value) {
     gauge(name, Tags.empty(), () -> true, value);

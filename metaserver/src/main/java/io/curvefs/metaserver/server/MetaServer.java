@@ -9,6 +9,8 @@ import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
+import io.curvefs.metaserver.coordinator.BucketBackupJob;
+import io.curvefs.metaserver.coordinator.BucketBackupRunner;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
@@ -312,9 +314,28 @@ public final class MetaServer implements AutoCloseable {
                 leaving,
                 WallClock.SYSTEM,
                 scheduler("balance", 1)));
+    BucketBackupJob bucketBackups =
+        closeOnShutdown(
+            new BucketBackupJob(
+                coordinator,
+                new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
+                metrics.newBackupMetrics()::update,
+                System::nanoTime,
+                closeOnShutdown(
+                    Executors.newCachedThreadPool(new DefaultThreadFactory("bucket-backup", true))),
+                scheduler("backup-schedule", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(
-            coordinator, jobs, sessions, smallWrites, balance, moves, leaving, views, keys::key);
+            coordinator,
+            jobs,
+            sessions,
+            smallWrites,
+            balance,
+            bucketBackups,
+            moves,
+            leaving,
+            views,
+            keys::key);
     MaintenanceScheduler maintenance =
         closeOnShutdown(
             new MaintenanceScheduler(
@@ -412,6 +433,7 @@ public final class MetaServer implements AutoCloseable {
     jobs.start();
     sessions.start();
     smallWrites.start();
+    bucketBackups.start();
     balance.start();
     moves.start();
     closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();

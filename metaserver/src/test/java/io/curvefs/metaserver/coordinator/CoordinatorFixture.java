@@ -7,6 +7,7 @@ import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
+import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
@@ -29,9 +30,11 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -39,6 +42,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongConsumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
@@ -52,6 +56,9 @@ abstract class CoordinatorFixture {
   CoordinatorJobRunner fileSystems;
   private SessionExpiryJob sessions;
   SmallWritesJob smallWrites;
+  BucketBackupJob backups;
+  final AtomicLong backupNanos = new AtomicLong();
+  final Queue<Runnable> startedBackups = new ConcurrentLinkedQueue<>();
   final AtomicLong smallWritesNanos = new AtomicLong();
   private CoordinatorService service;
 
@@ -146,6 +153,10 @@ abstract class CoordinatorFixture {
     return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
   }
 
+  CompletedBackup backUp(FileSystem fileSystem, LongConsumer rows) throws IOException {
+    throw new IOException("no backup is expected");
+  }
+
   CompletableFuture<?> upload(RaftGroupId target, int fileSystem, Deadline deadline) {
     return CompletableFuture.completedFuture(null);
   }
@@ -195,6 +206,14 @@ abstract class CoordinatorFixture {
             WallClock.SYSTEM,
             smallWritesNanos::get,
             Executors.newSingleThreadScheduledExecutor());
+    backups =
+        new BucketBackupJob(
+            coordinator,
+            this::backUp,
+            statuses -> {},
+            backupNanos::get,
+            startedBackups::add,
+            Executors.newSingleThreadScheduledExecutor());
     service =
         new CoordinatorService(
             coordinator,
@@ -202,6 +221,7 @@ abstract class CoordinatorFixture {
             sessions,
             smallWrites,
             balance,
+            backups,
             moves,
             leaving,
             new ViewService(
@@ -222,6 +242,7 @@ abstract class CoordinatorFixture {
     bucketsAnswer.countDown();
     sessions.close();
     smallWrites.close();
+    backups.close();
     fileSystems.close();
     group.close();
   }

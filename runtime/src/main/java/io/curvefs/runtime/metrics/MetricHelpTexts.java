@@ -127,6 +127,9 @@ final class MetricHelpTexts {
       curvefs.space.used.bytes Space on volumes used by files; leader only.
       curvefs.space.reserved.bytes Space on volumes that mounts have reserved; leader only.
       curvefs.space.quarantined.bytes Freed space on volumes that is quarantined before reuse; leader only.
+      curvefs.backup.age.seconds Age of the newest backup, or of a file system that has none.
+      curvefs.backup.interval.seconds Current time between automatic backups; 0 if they are off.
+      curvefs.backup.failures Consecutive failed attempts to write a backup to the bucket.
       curvefs.store.rows Rows of the group, by RocksDB's estimate.
       curvefs.store.file.bytes Size of the files of the group's rows.
       curvefs.store.memory.bytes Size of the group's rows that are not flushed.

@@ -9,7 +9,7 @@ import java.util.List;
  * Decides which backups in a bucket to delete. Ages count from the newest backup, so nothing
  * expires while backups fail. Has no side effects.
  */
-public final class BackupRetention {
+public final class BackupThinning {
   private static final int NEWEST_KEPT = 3;
 
   /** Keeps the first backup of each period. Each period divides the next one. */
@@ -27,7 +27,7 @@ public final class BackupRetention {
           new Tier(Duration.ofDays(1), Duration.ofDays(14)),
           new Tier(Duration.ofDays(7), Duration.ofDays(91)));
 
-  private BackupRetention() {}
+  private BackupThinning() {}
 
   /**
    * Returns the incomplete and the expired backups.

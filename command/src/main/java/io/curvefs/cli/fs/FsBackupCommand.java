@@ -1,0 +1,59 @@
+package io.curvefs.cli.fs;
+
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.BackUpNowReply;
+import io.curvefs.proto.CompletedBackup;
+import io.curvefs.proto.FileSystem;
+import java.io.IOException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Has the metaservers back up one file system to its bucket now. */
+@Command(
+    name = "backup",
+    description = {
+      "Back up a file system's metadata to its bucket now, and wait for the result.",
+      "This is the backup that --backup-interval takes automatically. It contains no keys or tokens, and 'curvefs recover' reads it. Interrupting this command does not stop it."
+    })
+final class FsBackupCommand extends FileSystemArgumentCommand {
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    try (AdminClient client = connect()) {
+      BackUpNowReply reply = BucketBackupClient.backUpNow(client, name);
+      CompletedBackup backup = reply.getCompleted();
+      FileSystem fileSystem = client.route(name, CommandTimeouts.LONG).getFileSystem();
+      String url =
+          "s3://%s/%s%s/"
+              .formatted(
+                  fileSystem.getObjectStore().getBucket(),
+                  ObjectKeys.backups(fileSystem.getUuid()),
+                  backup.getName());
+      if (json) {
+        JsonOutput.print(
+            new JsonObject()
+                .with("file_system", name)
+                .with("backup", backup.getName())
+                .with("url", url)
+                .with("time", TimeFormat.instant(backup.getTime()).toString())
+                .with("rows", reply.getRows())
+                .with("bytes", backup.getBytes())
+                .with("seconds", backup.getMillis() / 1000.0));
+      } else {
+        System.out.printf(
+            "backed up '%s' to %s: %d rows, %s%n",
+            name, url, reply.getRows(), ByteSize.text(backup.getBytes()));
+      }
+      return 0;
+    }
+  }
+}

@@ -1,0 +1,293 @@
+package io.curvefs.e2e.recovery;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Scrape;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.metaserver.backup.BackupReader;
+import io.curvefs.metaserver.backup.BucketBackups;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.testing.LoggedS3Request;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.proto.BackupManifest;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.KeyMaterial;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** Backups that a real metaserver writes to S3. */
+@Timeout(300)
+class AutomaticBackupTest {
+  private static final Duration TIMEOUT = Duration.ofSeconds(90);
+
+  private static Cluster cluster;
+
+  private MemoryS3Server s3;
+  private ObjectStore store;
+
+  @BeforeAll
+  static void startCluster() {
+    cluster = new Cluster(1);
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void startStore() throws IOException {
+    s3 = MemoryS3Server.start();
+    s3.bucket("data");
+    store = S3ObjectStore.open(s3.location("data"), S3ConnectionLimits.DEFAULTS);
+  }
+
+  @AfterEach
+  void stopStore() {
+    store.close();
+    s3.close();
+  }
+
+  private BucketBackups create(Cluster in, String name, String... options) {
+    Stream<String> usual =
+        Stream.of(
+            "create",
+            name,
+            "--bucket=data",
+            "--endpoint=" + s3.endpoint(),
+            "--access-key=SECRET-1",
+            "--secret-key=SECRET-2");
+    in.fs(Stream.concat(usual, Stream.of(options)).toArray()).ok();
+    return new BucketBackups(store, json(in.fs("info", name, "--json")).get("uuid").asString());
+  }
+
+  private static JsonNode json(Shell.Result result) {
+    return JsonMapper.shared().readTree(result.ok().out());
+  }
+
+  private static JsonNode info(String name) {
+    return json(cluster.fs("info", name, "--json"));
+  }
+
+  private static double gauge(String metric, String name) {
+    return Scrape.of(cluster.metrics(1)).samples().entrySet().stream()
+        .filter(
+            sample ->
+                sample.getKey().startsWith(metric + "{")
+                    && sample.getKey().contains('"' + name + '"'))
+        .mapToDouble(Map.Entry::getValue)
+        .findAny()
+        .orElse(-1);
+  }
+
+  @Test
+  void backups_run_unattended_are_thinned_and_go_with_the_file_system() throws IOException {
+    BucketBackups bucket = create(cluster, "hourly", "--sse=s3");
+    assertThat(cluster.members().out()).contains("last backup of 'hourly': none (every 1h)");
+    store.putAndWait(
+        ObjectKeys.backups(bucket.uuid()) + "20260101T000000.000Z/000000",
+        List.of(ByteBuffer.allocate(1)));
+    s3.clearRequests();
+
+    cluster.fs("set", "hourly", "--backup-interval=1s").ok();
+    Await.until("a backup", TIMEOUT, () -> info("hourly").has("backup_age_seconds"));
+    cluster.fs("set", "hourly", "--backup-interval=2h").ok();
+    for (int i = 0; i < 7; i++) {
+      cluster.fs("backup", "hourly").ok();
+    }
+
+    // the newest four, and the first of each hour
+    assertThat(bucket.listAll()).hasSizeBetween(5, 6).allMatch(BucketBackups.Listed::isComplete);
+    assertThat(s3.requests())
+        .filteredOn(request -> request.method().equals("PUT"))
+        .isNotEmpty()
+        .allMatch(request -> request.headers().containsKey("x-amz-server-side-encryption"));
+    assertThat(cluster.members().out()).containsPattern("last backup of 'hourly': \\d+s ago");
+    Await.until(
+        "the metrics", TIMEOUT, () -> gauge("curvefs_backup_interval_seconds", "hourly") == 7200);
+
+    cluster.fs("delete", "hourly", "--yes").ok();
+    Await.until("an empty bucket", TIMEOUT, () -> store.list("", null, 1).objects().isEmpty());
+    Await.until("no metrics", TIMEOUT, () -> gauge("curvefs_backup_age_seconds", "hourly") < 0);
+  }
+
+  @Test
+  void a_backup_has_the_files_but_no_secret_and_survives_gc(@TempDir Path directory)
+      throws IOException {
+    BucketBackups bucket =
+        create(
+            cluster, "train", "--read-only-access-key=SECRET-3", "--read-only-secret-key=SECRET-4");
+    create(cluster, "neighbour");
+    cluster.members("token", "create", "--fs=train", "--note=SECRET-5").ok();
+    Mount mount = cluster.mount("train");
+    Shell.bash(mount.root(), "head -c 1M /dev/urandom > checkpoint-1");
+    mount.unmount();
+
+    String name = json(cluster.fs("backup", "train", "--json")).get("backup").asString();
+    InProcessCommand.curvefs(
+            "gc", "train", "--delete", "--age=1s", "--force", "--meta", cluster.addresses())
+        .ok();
+    cluster.fsck("train").ok();
+
+    BucketBackups.Listed backup = bucket.list().get(0);
+    BackupManifest manifest = bucket.manifest(backup);
+    assertThat(backup.name()).isEqualTo(name);
+    assertThat(manifest.getInodes()).isEqualTo(2);
+    try (InputStream in = bucket.open(backup)) {
+      assertThat(
+              ByteString.readFrom(in)
+                  .concat(manifest.toByteString())
+                  .toString(StandardCharsets.ISO_8859_1))
+          .contains("checkpoint-1")
+          .doesNotContain("SECRET", "neighbour", clusterKey(directory.resolve("manual")));
+    }
+    assertThat(info("neighbour").has("backup_time")).as("a manual backup counts").isTrue();
+  }
+
+  private static String clusterKey(Path file) throws IOException {
+    InProcessCommand.curvefs("backup", file, "--meta", cluster.addresses()).ok();
+    try (InputStream in = Files.newInputStream(file)) {
+      BackupReader reader = new BackupReader(in, "manual");
+      while (true) {
+        for (BackupRow row : Objects.requireNonNull(reader.next()).getRowsList()) {
+          if (row.getKey().equals(ByteString.copyFrom(RowKeys.clusterKey()))) {
+            return KeyMaterial.parseFrom(row.getValue())
+                .getSecret()
+                .toString(StandardCharsets.ISO_8859_1);
+          }
+        }
+      }
+    }
+  }
+
+  @Test
+  void a_backup_holds_its_objects_until_the_next_manifest_is_written() throws IOException {
+    String data = ObjectKeys.data(create(cluster, "rotated").uuid());
+    Mount mount = cluster.mount("rotated");
+    Shell.bash(mount.root(), "head -c 1M /dev/urandom > checkpoint");
+    cluster.fs("backup", "rotated").ok();
+    Shell.bash(mount.root(), "rm checkpoint");
+    mount.unmount();
+    Await.until("held objects", TIMEOUT, () -> info("rotated").get("held_bytes").asLong() > 0);
+    assertThat(store.list(data, null, 1).objects()).isNotEmpty();
+
+    JsonNode first = info("rotated").get("backup_time");
+    List<JsonNode> newestDuringManifest = new CopyOnWriteArrayList<>();
+    s3.beforeRequest(
+        request -> {
+          if (request.key().endsWith("/manifest")) {
+            newestDuringManifest.add(info("rotated").get("backup_time"));
+          }
+        });
+    cluster.fs("backup", "rotated").ok();
+
+    assertThat(newestDuringManifest).containsOnly(first);
+    Await.until("the release", TIMEOUT, () -> store.list(data, null, 1).objects().isEmpty());
+  }
+
+  @Test
+  void a_failing_backup_is_reported_and_is_a_problem_once_overdue() {
+    create(cluster, "denied");
+    s3.denyWrites();
+
+    Shell.Result failed = cluster.fs("backup", "denied");
+    assertThat(failed.exit()).isOne();
+    assertThat(failed.err()).contains("the backup of 'denied' failed");
+    assertThat(info("denied").get("backup_error").asString()).isNotEmpty();
+    assertThat(cluster.members().ok().out()).contains("healthy; the backup of 'denied' failed");
+
+    cluster.fs("set", "denied", "--backup-interval=1s").ok();
+    Await.until("a problem", TIMEOUT, () -> cluster.members().exit() == 1);
+    assertThat(cluster.fs("set", "denied", "--backup-interval=7d").ok().err())
+        .contains("--hold-limit");
+  }
+
+  @Test
+  void a_file_system_that_is_deleted_during_its_backup_leaves_no_object() throws IOException {
+    create(cluster, "doomed");
+    s3.beforeRequest(
+        request -> {
+          if (request.method().equals("PUT") && request.key().endsWith("/000000")) {
+            cluster.fs("delete", "doomed", "--yes").ok();
+            Await.until("the deletion", TIMEOUT, () -> cluster.fs("info", "doomed").exit() != 0);
+          }
+        });
+    cluster.fs("set", "doomed", "--backup-interval=1s").ok();
+
+    Await.until(
+        "the failure",
+        TIMEOUT,
+        () -> cluster.metaserver(1).log().contains("the backup of 'doomed' failed"));
+    assertThat(store.list("", null, 10).objects()).isEmpty();
+  }
+
+  @Test
+  @Tag("extended")
+  void the_next_leader_repeats_the_backup_of_a_killed_one() throws IOException {
+    try (Cluster three = new Cluster(3)) {
+      Await.until("health", TIMEOUT, () -> three.members().exit() == 0);
+      BucketBackups bucket = create(three, "train");
+      AtomicBoolean killed = new AtomicBoolean();
+      s3.beforeRequest(
+          request -> {
+            if (request.key().endsWith("/000000") && !killed.getAndSet(true)) {
+              int leader =
+                  IntStream.rangeClosed(1, 3)
+                      .filter(
+                          id ->
+                              Scrape.of(three.metrics(id)).samples().entrySet().stream()
+                                  .anyMatch(
+                                      sample ->
+                                          sample
+                                                  .getKey()
+                                                  .startsWith("curvefs_raft_leader{group=\"0\"")
+                                              && sample.getValue() == 1))
+                      .findAny()
+                      .orElseThrow();
+              three.metaserver(leader).kill();
+            }
+          });
+
+      three.fs("backup", "train").ok();
+
+      assertThat(
+              s3.requests().stream()
+                  .map(LoggedS3Request::key)
+                  .filter(key -> key.endsWith("/000000"))
+                  .distinct())
+          .hasSizeGreaterThan(1);
+      assertThat(bucket.listAll()).singleElement().matches(BucketBackups.Listed::isComplete);
+    }
+  }
+}

@@ -1,0 +1,111 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.SetBackupIntervalRequest;
+import io.curvefs.proto.UpdateBucketBackups;
+import java.util.concurrent.CompletableFuture;
+
+/** Validates and applies the log entries that concern automatic backups. */
+final class BucketBackupChanges {
+  private BucketBackupChanges() {}
+
+  /** Adds the requested interval to the entry that creates a file system. */
+  static void enableIfSupported(
+      CoordinatorChange.Builder create, CreateFsRequest request, CoordinatorTables tables)
+      throws ErrorCodeException {
+    int seconds = request.getBackupIntervalSeconds();
+    if (seconds > 0
+        && !request.hasVolumeStorage()
+        && FormatVersionGate.VERSION_7.isSupported(tables)) {
+      raising(create, tables)
+          .getCreateFileSystemBuilder()
+          .getFileSystemBuilder()
+          .setBackupIntervalSeconds(seconds);
+    }
+  }
+
+  static CompletableFuture<CoordinateReply> setInterval(
+      Coordinator coordinator, LeaderTerm term, SetBackupIntervalRequest request) {
+    return coordinator.read(
+        tables -> {
+          FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
+          if (request.getSeconds() < 0) {
+            throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the backup interval is too long");
+          }
+          if (request.getSeconds() == fileSystem.getBackupIntervalSeconds()) {
+            return CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance());
+          }
+          requireBucket(fileSystem);
+          CoordinatorChange.Builder change = CoordinatorChange.newBuilder();
+          change
+              .getUpdateBucketBackupsBuilder()
+              .setFileSystem(fileSystem.getId())
+              .setIntervalSeconds(request.getSeconds());
+          return coordinator.change(
+              term,
+              raising(change, tables),
+              outcome -> tables.noSuchFileSystem(fileSystem.getName()));
+        });
+  }
+
+  private static CoordinatorChange.Builder raising(
+      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
+    return FormatVersionGate.VERSION_7.raising(
+        change, tables, "automatic backups can be switched on");
+  }
+
+  private static void requireBucket(FileSystem fileSystem) throws ErrorCodeException {
+    if (fileSystem.hasVolumeStorage()) {
+      throw new ErrorCodeException(
+          ErrorCode.WRONG_STATE,
+          "file system '%s' is on volumes and has no bucket to store backups in: use 'curvefs backup FILE'"
+              .formatted(fileSystem.getName()));
+    }
+  }
+
+  /** Whether this cluster may write backups to the file system's bucket. */
+  static boolean isEligible(FileSystem fileSystem) {
+    return fileSystem.getState() == FileSystem.State.ACTIVE
+        && !fileSystem.hasVolumeStorage()
+        && UnownedBucketMarker.of(fileSystem) == null;
+  }
+
+  static void requireEligible(FileSystem fileSystem) throws ErrorCodeException {
+    requireBucket(fileSystem);
+    if (!isEligible(fileSystem)) {
+      UnownedBucketMarker marker = UnownedBucketMarker.of(fileSystem);
+      String name = fileSystem.getName();
+      throw new ErrorCodeException(
+          ErrorCode.WRONG_STATE,
+          marker != null
+              ? marker.explain(name)
+              : "file system '" + name + "' is being created or deleted");
+    }
+  }
+
+  /** Deterministic. Leaves the routing epoch unchanged, because mounts need neither field. */
+  static CoordinatorOutcome apply(
+      UpdateBucketBackups update, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(update.getFileSystem());
+    if (fileSystem == null) {
+      return CoordinatorStateMachine.outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    FileSystem.Builder changed = fileSystem.toBuilder();
+    if (update.hasIntervalSeconds()) {
+      changed.setBackupIntervalSeconds(update.getIntervalSeconds());
+    }
+    if (update.hasCompleted()) {
+      changed.setBucketBackup(update.getCompleted());
+    }
+    CoordinatorStateMachine.put(rows, changed);
+    return CoordinatorStateMachine.done(fileSystem.getId());
+  }
+}

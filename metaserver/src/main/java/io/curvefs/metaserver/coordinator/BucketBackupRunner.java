@@ -1,0 +1,201 @@
+package io.curvefs.metaserver.coordinator;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.backup.BackupThinning;
+import io.curvefs.metaserver.backup.BucketBackupRows;
+import io.curvefs.metaserver.backup.BucketBackupWriter;
+import io.curvefs.metaserver.backup.BucketBackups;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
+import io.curvefs.metaserver.gc.ObjectStoreProvider;
+import io.curvefs.metaserver.hold.BackupHolds;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.proto.BackupHold;
+import io.curvefs.proto.CompletedBackup;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Writes a file system's backup to its bucket, and deletes obsolete ones. Thread-safe.
+ *
+ * <p>Invariant: the hold is placed before the view is taken, and replaces the previous backup's
+ * hold only after the manifest is durable.
+ */
+public final class BucketBackupRunner implements BucketBackupJob.Runner {
+  private static final Logger log = LoggerFactory.getLogger(BucketBackupRunner.class);
+  private static final Duration STEP_TIMEOUT = Duration.ofSeconds(20);
+
+  /** Bounds the memory and the views of concurrent backups. */
+  private static final int STREAMS_MAX = 4;
+
+  private final Semaphore streams = new Semaphore(STREAMS_MAX, true);
+  private final Coordinator coordinator;
+  private final ObjectStoreProvider stores;
+  private final LeaderClient leaders;
+  private final MetadataSnapshot.Source views;
+
+  public BucketBackupRunner(
+      Coordinator coordinator,
+      ObjectStoreProvider stores,
+      LeaderClient leaders,
+      MetadataSnapshot.Source views) {
+    this.coordinator = coordinator;
+    this.stores = stores;
+    this.leaders = leaders;
+    this.views = views;
+  }
+
+  @Override
+  public CompletedBackup backUp(FileSystem fileSystem, LongConsumer rowsWritten)
+      throws IOException {
+    LeaderTerm term = coordinator.leaderTerm();
+    if (term == null) {
+      throw leaderChanged();
+    }
+    return new Backup(term, fileSystem, rowsWritten).run();
+  }
+
+  private CoordinateReply call(CoordinateRequest.Builder request) throws IOException {
+    return await(
+        leaders.call(
+            new RaftGroupId(0),
+            RpcMethod.COORDINATE,
+            request.build(),
+            CoordinateReply.class,
+            Deadline.in(STEP_TIMEOUT)));
+  }
+
+  private static <T> T await(CompletableFuture<T> step) throws IOException {
+    return JobStepRunner.await(step, Deadline.in(STEP_TIMEOUT));
+  }
+
+  private static IOException leaderChanged() {
+    return new IOException("the coordinator's leader has changed");
+  }
+
+  private final class Backup {
+    private final LeaderTerm term;
+    private final FileSystem fileSystem;
+    private final LongConsumer rowsWritten;
+    private final BucketBackups bucket;
+    private final BucketOwnership ownership;
+
+    Backup(LeaderTerm term, FileSystem fileSystem, LongConsumer rowsWritten) throws IOException {
+      this.term = term;
+      this.fileSystem = fileSystem;
+      this.rowsWritten = rowsWritten;
+      bucket = new BucketBackups(stores.of(fileSystem), fileSystem.getUuid());
+      ownership =
+          new BucketOwnership(
+              bucket.store(), bucket.uuid(), coordinator.tables().cluster().getUuid());
+    }
+
+    CompletedBackup run() throws IOException {
+      // A broken bucket fails here, before it takes a stream, pauses writers or holds objects.
+      ownership.renew();
+      List<BucketBackups.Listed> existing = bucket.listAll();
+      thin(existing);
+      CompletedBackup completed = writeInTurn(existing);
+      CoordinatorChange.Builder change = CoordinatorChange.newBuilder();
+      change
+          .getUpdateBucketBackupsBuilder()
+          .setFileSystem(fileSystem.getId())
+          .setCompleted(completed);
+      await(coordinator.propose(term, change));
+      return completed;
+    }
+
+    /** Checks leadership after the listing, which therefore has no backup of a later leader. */
+    private void thin(List<BucketBackups.Listed> existing) throws IOException {
+      requireCurrent();
+      try {
+        bucket.delete(BackupThinning.obsolete(existing));
+      } catch (ObjectStoreException e) {
+        log.warn("cannot delete old backups of '{}': {}", fileSystem.getName(), e.getMessage());
+      }
+    }
+
+    private CompletedBackup writeInTurn(List<BucketBackups.Listed> existing) throws IOException {
+      streams.acquireUninterruptibly(); // every step of the backups ahead has a timeout
+      try {
+        requireCurrent();
+        return write(existing);
+      } finally {
+        streams.release();
+      }
+    }
+
+    private CompletedBackup write(List<BucketBackups.Listed> existing) throws IOException {
+      long begun = System.nanoTime();
+      String name = BucketBackups.nextName(Instant.now(), existing);
+      try (BackupHolds holds =
+              BackupHolds.begin(
+                  BucketBackupRunner.this::call,
+                  ObjectHold.Kind.AUTOMATIC_BACKUP,
+                  List.of(fileSystem));
+          MetadataSnapshot view = MetadataSnapshot.take(views, BackupHold.Purpose.AUTOMATIC);
+          BucketBackupWriter writer =
+              new BucketBackupWriter(bucket, name, fileSystem.getId(), view.header())) {
+        List<ByteString> prefixes =
+            new ArrayList<>(new BucketBackupRows(fileSystem.getId()).prefixes());
+        prefixes.add(ByteString.copyFrom(RowKeys.appliedIndex())); // for the hold
+        view.read(
+            prefixes,
+            (group, rows) -> {
+              requireCurrent();
+              holds.observe(group, rows);
+              writer.add(group, rows);
+              rowsWritten.accept(writer.rows());
+            });
+        long bytes = writer.finish();
+        ownership.requireNotRevoked();
+        holds.verify();
+        requireCurrent();
+        writer.publish();
+        holds.complete();
+        return CompletedBackup.newBuilder()
+            .setName(name)
+            .setTime(view.header().getTime())
+            .setBytes(bytes)
+            .setMillis(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun))
+            .build();
+      }
+    }
+
+    /** Fails unless this server still leads, and the file system still owns the same bucket. */
+    private void requireCurrent() throws IOException {
+      CoordinatorTables tables = await(coordinator.read());
+      if (!term.equals(coordinator.leaderTerm())) {
+        throw leaderChanged();
+      }
+      FileSystem current = tables.fileSystem(fileSystem.getId());
+      if (current == null) {
+        throw tables.noSuchFileSystem(fileSystem.getName());
+      }
+      BucketBackupChanges.requireEligible(current);
+      if (!current.getObjectStore().equals(fileSystem.getObjectStore())) {
+        throw new IOException("the bucket's settings changed during the backup");
+      }
+    }
+  }
+}

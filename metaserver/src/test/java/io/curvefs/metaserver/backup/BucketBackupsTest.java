@@ -1,0 +1,255 @@
+package io.curvefs.metaserver.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.fault.FaultyObjectStore;
+import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.objectstore.testing.MemoryObjectStore;
+import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.BackupRows;
+import io.curvefs.proto.BucketKeys;
+import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.TransactionId;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(120)
+class BucketBackupsTest {
+  private static final String FS_UUID = "3fa85f64-5717-4562-b3fc-2c963f66afa6";
+  private static final Instant TIME = Instant.parse("2026-12-28T21:19:00.123Z");
+  private static final String NAME = BucketBackups.nextName(TIME, List.of());
+  private static final String PREFIX = FS_UUID + "/meta/20261228T211900.123Z/";
+  private static final BackupHeader HEADER =
+      BackupHeader.newBuilder().setClusterUuid("c").setFormatVersion(7).addGroups(1).build();
+
+  private final MemoryObjectStore memory = new MemoryObjectStore();
+  private final FaultyObjectStore store = new FaultyObjectStore(memory, 1);
+  private final BucketBackups bucket = new BucketBackups(store, FS_UUID);
+
+  private static BackupRow row(byte[] key, ByteString value) {
+    return BackupRow.newBuilder().setKey(ByteString.copyFrom(key)).setValue(value).build();
+  }
+
+  private static List<BackupRow> incompressibleRows(int parts) {
+    Random random = new Random(1);
+    List<BackupRow> rows = new ArrayList<>();
+    byte[] block = new byte[PartOutputStream.PART_BYTES / 32];
+    for (int i = 1; i < parts * 32; i++) {
+      random.nextBytes(block);
+      rows.add(row(RowKeys.inlineBlock(1, i, i), ByteString.copyFrom(block)));
+    }
+    return rows;
+  }
+
+  private void write(List<BackupRow> rows) throws IOException {
+    try (BucketBackupWriter writer = new BucketBackupWriter(bucket, NAME, 1, HEADER)) {
+      writer.add(1, rows);
+      writer.finish();
+      writer.publish();
+    }
+  }
+
+  private List<BackupRow> read() throws IOException {
+    List<BackupRow> rows = new ArrayList<>();
+    try (InputStream in = bucket.open(bucket.list().get(0))) {
+      BackupReader reader = new BackupReader(in, NAME);
+      for (BackupRows batch = reader.next(); batch != null; batch = reader.next()) {
+        rows.addAll(batch.getRowsList());
+      }
+    }
+    return rows;
+  }
+
+  private void put(String key, byte[] bytes) throws IOException {
+    memory.delete(List.of(key));
+    memory.putAndWait(key, List.of(ByteBuffer.wrap(bytes)));
+  }
+
+  @Test
+  void the_format_is_frozen() throws IOException {
+    byte[] part =
+        HexFormat.of()
+            .parseHex(
+                "1f8b0800000000000203730e0d0a73750b766260606001622edb3b871672717031264b31"
+                    + "3256b0034524727b3e070a8971300a0971f10a0005181920804988b10ca4eb84c10a6d29"
+                    + "260e46009bd8935c4a000000");
+    byte[] manifest =
+        HexFormat.of()
+            .parseHex(
+                "435552564546534d0000000100000017ee4b20020a080a01631a01017807120208011854"
+                    + "20808080012801");
+    put(PREFIX + "000000", part);
+    put(PREFIX + "manifest", manifest);
+
+    assertThat(read()).containsExactly(row(RowKeys.inode(1, 2), ByteString.copyFromUtf8("v")));
+    assertThat(BackupManifestCodec.encode(bucket.manifest(bucket.list().get(0))).array())
+        .isEqualTo(manifest);
+    assertThat(bucket.list().get(0).time()).isEqualTo(TIME);
+  }
+
+  @Test
+  void a_bounded_number_of_parts_is_uploaded_in_parallel() throws Exception {
+    List<BackupRow> rows = incompressibleRows(PartOutputStream.PUTS_MAX + 2);
+    store.hold(Operation.PUT);
+    FutureTask<Boolean> written =
+        new FutureTask<>(
+            () -> {
+              write(rows);
+              return true;
+            });
+    Thread writer = new Thread(written);
+    writer.start();
+    while (writer.isAlive() && writer.getState() != Thread.State.WAITING) {
+      writer.join(10);
+    }
+    assertThat(store.held(Operation.PUT)).isEqualTo(PartOutputStream.PUTS_MAX);
+
+    store.heal();
+    written.get();
+    assertThat(bucket.list().get(0).parts()).hasSize(PartOutputStream.PUTS_MAX + 2);
+    assertThat(read()).isEqualTo(rows);
+  }
+
+  @Test
+  void a_failed_upload_leaves_no_object() {
+    store.failNth(Operation.PUT, 2, Kind.FULL);
+    assertThatThrownBy(() -> write(incompressibleRows(3))).isInstanceOf(IOException.class);
+    assertThat(memory.keys()).isEmpty();
+  }
+
+  @Test
+  void an_unconfirmed_backup_is_withdrawn_and_thinning_deletes_only_its_parts() throws IOException {
+    put(PREFIX + "notes.txt", new byte[1]);
+    store.loseReplyOfNth(Operation.PUT, 2, Kind.UNREACHABLE);
+    assertThatThrownBy(() -> write(List.of())).isInstanceOf(IOException.class);
+    assertThat(bucket.list()).isEmpty();
+
+    bucket.delete(BackupThinning.obsolete(bucket.listAll()));
+    assertThat(memory.keys()).containsExactly(PREFIX + "notes.txt");
+  }
+
+  @Test
+  void damage_to_any_byte_is_detected() throws IOException {
+    write(List.of(row(RowKeys.inode(1, 2), ByteString.EMPTY)));
+    for (String key : memory.keys()) {
+      byte[] intact = memory.bytes(key);
+      int gzipHeader = key.endsWith("manifest") ? 0 : 10;
+      for (int at = gzipHeader; at < intact.length; at++) {
+        byte[] damaged = intact.clone();
+        damaged[at] = (byte) ~damaged[at];
+        put(key, damaged);
+        assertThatThrownBy(this::read, "%s, byte %d", key, at).isInstanceOf(IOException.class);
+      }
+      put(key, intact);
+    }
+  }
+
+  @Test
+  void secrets_unknown_fields_and_other_file_systems_are_left_out() throws IOException {
+    ByteString secret = ByteString.copyFromUtf8("SECRET");
+    ByteString unknownField = ByteString.fromHex("fa7f06").concat(secret);
+    ObjectStoreConfig keys =
+        ObjectStoreConfig.parseFrom(unknownField).toBuilder()
+            .setBucket("data")
+            .setAccessKey("SECRET")
+            .setSecretKey("SECRET")
+            .setOptions(BucketOptions.parseFrom(unknownField).toBuilder().setSse("s3"))
+            .build();
+    FileSystem fileSystem =
+        FileSystem.parseFrom(unknownField).toBuilder()
+            .setObjectStore(keys)
+            .setBackupIntervalSeconds(60)
+            .setReadOnlyKeys(BucketKeys.newBuilder().setAccessKey("SECRET").setSecretKey("SECRET"))
+            .addSources(
+                ImportSource.parseFrom(unknownField).toBuilder().setStore(keys).setNonce(secret))
+            .build();
+    TransactionId id = TransactionId.getDefaultInstance();
+    BackupRow prepared =
+        row(
+            RowKeys.prepared(id, 0),
+            PreparedTransaction.newBuilder().setFileSystem(1).build().toByteString());
+    BackupRow decision = row(RowKeys.decision(id), ByteString.EMPTY);
+
+    write(
+        List.of(
+            prepared,
+            decision,
+            row(
+                RowKeys.prepared(id, 1),
+                PreparedTransaction.newBuilder()
+                    .setFileSystem(2)
+                    .build()
+                    .toByteString()
+                    .concat(unknownField)),
+            row(RowKeys.inode(2, 1), secret),
+            row(RowKeys.cluster(), unknownField),
+            row(RowKeys.fileSystem(1), fileSystem.toByteString()),
+            row(RowKeys.fileSystem(2), secret),
+            row(RowKeys.liveSession(1), secret),
+            row(RowKeys.token(1), secret),
+            row(RowKeys.clusterKey(), secret)));
+
+    assertThat(read())
+        .hasSize(4)
+        .contains(prepared, decision)
+        .noneMatch(row -> row.toByteString().toStringUtf8().contains("SECRET"));
+    FileSystem stored = bucket.manifest(bucket.list().get(0)).getFileSystem();
+    assertThat(stored.toByteString().toStringUtf8()).doesNotContain("SECRET");
+    assertThat(stored.getBackupIntervalSeconds()).isEqualTo(60);
+    assertThat(stored.getObjectStore().getOptions().getSse()).isEqualTo("s3");
+    assertThat(stored.getSources(0).getStore().getAccessKey())
+        .isEqualTo(BucketBackupRows.OMITTED_KEY);
+  }
+
+  private void thinAndAdd(Instant time) throws IOException {
+    List<BucketBackups.Listed> existing = bucket.listAll();
+    bucket.delete(BackupThinning.obsolete(existing));
+    put(bucket.manifestKey(BucketBackups.nextName(time, existing)), new byte[1]);
+  }
+
+  @Test
+  void backups_are_thinned_by_age_and_a_burst_displaces_no_old_one() throws IOException {
+    Instant end = Instant.parse("2027-03-01T12:00:00Z");
+    for (int hours = 100 * 24; hours >= 0; hours--) {
+      thinAndAdd(end.minus(Duration.ofHours(hours)));
+    }
+    for (int seconds = 1; seconds <= 100; seconds++) {
+      thinAndAdd(end.plusSeconds(seconds));
+    }
+
+    List<Long> hours =
+        bucket.list().stream()
+            .map(backup -> Duration.between(backup.time(), end).toHours())
+            .toList();
+    assertThat(hours).filteredOn(age -> age == 0).hasSize(5);
+    assertThat(hours).filteredOn(age -> age > 0 && age <= 24).hasSize(23);
+    assertThat(hours).filteredOn(age -> age > 24 && age <= 14 * 24).hasSize(13);
+    assertThat(hours).filteredOn(age -> age > 14 * 24).hasSize(11).allMatch(age -> age <= 91 * 24);
+  }
+
+  @Test
+  void a_new_backup_sorts_last_although_the_clock_went_back() throws IOException {
+    thinAndAdd(TIME);
+    assertThat(BucketBackups.nextName(TIME.minusSeconds(9999), bucket.listAll()))
+        .isGreaterThan(NAME);
+  }
+}
