@@ -100,12 +100,16 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
   /**
    * Makes this cluster the only owner. It registers before it lists, so of two clusters that take
    * over concurrently, at least one is revoked.
+   *
+   * @return whether another cluster was revoked
    */
-  public void takeOver() throws ObjectStoreException {
+  public boolean takeOver() throws ObjectStoreException {
     register();
-    for (ClusterHeartbeat other : otherOwners()) {
+    List<ClusterHeartbeat> others = otherOwners();
+    for (ClusterHeartbeat other : others) {
       put(other.cluster + REVOKED);
     }
+    return !others.isEmpty();
   }
 
   private Map<String, Instant> list() throws ObjectStoreException {

@@ -2,6 +2,7 @@ package io.curvefs.objectstore;
 
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import java.nio.ByteBuffer;
+import java.time.Instant;
 import java.util.List;
 import java.util.Random;
 import java.util.UUID;
@@ -42,7 +43,21 @@ public final class BucketProbe {
       throws ObjectStoreException {
     requireSame(store, key, content, 0, PROBE_BYTES);
     requireSame(store, key, content, 100, 1000);
-    if (store.list(key, null, 1).objects().isEmpty()) {
+    requireListed(key, store.list(key, null, 1));
+  }
+
+  /** Reads the store's clock by writing, listing and deleting an object under the prefix. */
+  public static Instant storeTime(ObjectStore store, String prefix) throws ObjectStoreException {
+    String key = prefix + "probe-" + UUID.randomUUID();
+    store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
+    ObjectListPage page = store.list(key, null, 1);
+    store.delete(List.of(key));
+    requireListed(key, page);
+    return page.objects().get(0).modified();
+  }
+
+  private static void requireListed(String key, ObjectListPage page) throws ObjectStoreException {
+    if (page.objects().isEmpty()) {
       throw new ObjectStoreException(
           Kind.REJECTED,
           "object '"

@@ -13,6 +13,7 @@ import java.util.regex.Pattern;
  * &lt;uuid&gt;/data/&lt;2 hex&gt;/&lt;slice as 16 hex&gt;_&lt;index&gt;_&lt;length&gt;    one block of a slice
  * &lt;uuid&gt;/journals/&lt;16 hex&gt;_&lt;session&gt;                         see {@link JournalClaimMarker}
  * &lt;uuid&gt;/meta/&lt;time&gt;/...                                        a backup of the metadata
+ * &lt;uuid&gt;/clusters/                                          see {@link BucketOwnership}
  * </pre>
  *
  * The two hex digits scatter neighbouring slices over 256 prefixes, because S3 limits requests per

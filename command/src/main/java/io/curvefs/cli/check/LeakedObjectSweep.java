@@ -5,6 +5,8 @@ import io.curvefs.cli.inspect.ListedObjects;
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -19,7 +21,6 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -32,7 +33,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
@@ -132,8 +132,15 @@ public final class LeakedObjectSweep {
   void run(Instant now, int objectsMax) throws IOException {
     requireSameFileSystem();
     requireClaims();
+    if (options.delete) {
+      String cluster = reads.reader().latestRouting().getClusterUuid();
+      new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
+    }
+    String prefix = ObjectKeys.prefix(fileSystem.getUuid());
+    // The store's clock determines the age of objects, and this host's may be ahead of it.
     Instant old =
-        (options.delete ? Collections.min(List.of(now, storeTime())) : now).minus(options.age);
+        (options.delete ? Collections.min(List.of(now, BucketProbe.storeTime(store, prefix))) : now)
+            .minus(options.age);
     try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
       BucketBatchLister runs =
           new BucketBatchLister(store, fileSystem.getUuid(), threads, objectsMax, progress);
@@ -162,24 +169,6 @@ public final class LeakedObjectSweep {
   /** A store that reports no modification times lists the epoch, which never counts as old. */
   private static boolean isOlder(ObjectListPage.ListedObject item, Instant old) {
     return item.modified().isAfter(Instant.EPOCH) && item.modified().isBefore(old);
-  }
-
-  /**
-   * Reads the store's clock. It determines the age of objects, and this host's clock may be ahead
-   * of it.
-   */
-  private Instant storeTime() throws IOException {
-    String key = ObjectKeys.prefix(fileSystem.getUuid()) + "probe-" + UUID.randomUUID();
-    store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
-    List<ObjectListPage.ListedObject> found = store.list(key, null, 1).objects();
-    store.delete(List.of(key));
-    if (found.isEmpty()) {
-      throw new IOException(
-          "object '"
-              + key
-              + "' was written but is not listed: use a store with consistent listing");
-    }
-    return found.get(0).modified();
   }
 
   private void requireClaims() throws IOException {

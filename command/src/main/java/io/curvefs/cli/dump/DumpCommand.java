@@ -121,12 +121,16 @@ public final class DumpCommand extends FileSystemArgumentCommand {
         return dump(client, rows, out);
       }
     } catch (RowStoreFailedException e) {
-      throw new IOException(
-          ("cannot store temporary metadata in %s: free up space there, or set"
-                  + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
-              .formatted(scratch.getParent()),
-          e);
+      throw scratchFailure(scratch, e);
     }
+  }
+
+  static IOException scratchFailure(Path scratch, RowStoreFailedException cause) {
+    return new IOException(
+        ("cannot store temporary metadata in %s: free up space there, or set"
+                + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
+            .formatted(scratch.getParent()),
+        cause);
   }
 
   private void requireComplete(FileSystem fileSystem) throws IOException {
@@ -205,16 +209,20 @@ public final class DumpCommand extends FileSystemArgumentCommand {
 
   /** Returns the JSON fields common to the reports of dump and load. */
   static JsonObject describe(Path file, String name, DumpHeader header, DumpTotals totals) {
-    return new JsonObject()
-        .with("file", file.toString())
+    return addTotals(new JsonObject().with("file", file.toString()), name, header, totals)
+        .with("sha256", totals.sha256());
+  }
+
+  static JsonObject addTotals(
+      JsonObject report, String name, DumpHeader header, DumpTotals totals) {
+    return report
         .with("file_system", name)
         .with("uuid", header.uuid())
         .with("time", TimeFormat.instant(header.time()).toString())
         .with("inodes", totals.inodes())
         .with("directories", totals.directories())
         .with("files", totals.files())
-        .with("length_bytes", totals.lengthBytes())
-        .with("sha256", totals.sha256());
+        .with("length_bytes", totals.lengthBytes());
   }
 
   static String text(DumpTotals totals) {

@@ -27,6 +27,7 @@ public record DumpHeader(
     @Nullable DumpedBucket bucket,
     int trashSeconds,
     boolean smallWrites,
+    int backupIntervalSeconds,
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {
@@ -55,8 +56,11 @@ public record DumpHeader(
                 store.getOptions()),
         fileSystem.getTrashSeconds(),
         fileSystem.getSmallWrites().getEnabled(),
+        fileSystem.getBackupIntervalSeconds(),
         nextSession,
-        parked == null ? null : parked.token(),
+        parked != null && parked.reason() == UnownedBucketMarker.Reason.RELEASED
+            ? parked.token()
+            : null,
         fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());
   }
 

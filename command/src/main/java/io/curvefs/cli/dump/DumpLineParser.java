@@ -69,6 +69,9 @@ final class DumpLineParser {
         json.has("bucket") ? bucket() : null,
         (int) number("trash_seconds", Integer.MAX_VALUE),
         json.has("small_writes") && flag("small_writes"),
+        json.has("backup_interval_seconds")
+            ? (int) number("backup_interval_seconds", Integer.MAX_VALUE)
+            : 0,
         (int) number("next_session", Integer.MAX_VALUE),
         json.has("release") ? matching(json.path("release"), "release", TOKEN) : null,
         json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList());

@@ -72,6 +72,8 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
                     .formatted(other.getName(), other.getName()));
       } else if (parked.reason() == UnownedBucketMarker.Reason.LOADING || isBeingDeleted(other)) {
         left = new DetachedFileSystem(other, parked);
+      } else if (parked.reason() == UnownedBucketMarker.Reason.REVOKED) {
+        throw new IOException(parked.explain(other.getName()));
       } else if (hasName && parked.token().equals(release)) {
         // includes its access keys
         left =
@@ -157,6 +159,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
                     .setCacheCluster(cacheCluster)
                     .setSliceSecondsMin(SliceIdReuseGuard.sliceSecondsMin(dump.objects()))
                     .setSmallWrites(dump.header().smallWrites())
+                    .setBackupIntervalSeconds(dump.header().backupIntervalSeconds())
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire
     try (ShutdownCloser session = new ShutdownCloser()) {

@@ -50,6 +50,9 @@ public final class DumpObjectReferences {
   /** The sorted IDs of the slices that more than one file references. */
   private final long[] shared;
 
+  /** The objects that the loader uploads itself. */
+  private final BitSet supplied = new BitSet();
+
   private final BitSet found = new BitSet();
   private long foundCount;
   private int sessionMax;
@@ -152,6 +155,9 @@ public final class DumpObjectReferences {
    * @param progress receives the number of referenced objects found
    */
   public void findIn(ObjectStore store, String uuid, LongConsumer progress) throws IOException {
+    found.clear();
+    found.or(supplied);
+    foundCount = found.cardinality();
     ExecutorService threads = Executors.newFixedThreadPool(LISTINGS_AT_ONCE);
     try {
       Queue<PendingListing> listings = new ArrayDeque<>();
@@ -199,12 +205,35 @@ public final class DumpObjectReferences {
       return;
     }
     updateHighestIds(block.sliceId());
-    long print = fingerprint(block.sliceId(), block.blockIndex(), block.blockLength());
-    int at = Arrays.binarySearch(needed, print);
+    int at = indexOf(block);
     if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
       found.set(at);
       foundCount++;
     }
+  }
+
+  private int indexOf(DataObjectKey block) {
+    return Arrays.binarySearch(
+        needed, fingerprint(block.sliceId(), block.blockIndex(), block.blockLength()));
+  }
+
+  /** Makes {@link #findIn} count an object as found. Ignores an unreferenced object. */
+  void markSupplied(DataObjectKey block) {
+    int at = indexOf(block);
+    if (at >= 0) {
+      supplied.set(at);
+    }
+  }
+
+  boolean isSupplied(DataObjectKey block) {
+    int at = indexOf(block);
+    return at >= 0 && supplied.get(at);
+  }
+
+  /** Sets lower bounds for {@link #sessionMax} and {@link #leaderSecondsMax}. */
+  void raiseHighestIds(int session, int leaderSeconds) {
+    sessionMax = Math.max(sessionMax, session);
+    leaderSecondsMax = Math.max(leaderSecondsMax, leaderSeconds);
   }
 
   public long count() {

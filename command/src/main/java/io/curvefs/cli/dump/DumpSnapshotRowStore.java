@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -28,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class DumpSnapshotRowStore implements AutoCloseable {
   private static final long MEMORY_BYTES = 64L << 20;
+  private static final int ROWS_PER_SCAN = 256;
 
   /** The log index is used only in the keys of garbage records, which are not read here. */
   private static final long ANY_LOG_INDEX = 1;
@@ -116,6 +118,23 @@ final class DumpSnapshotRowStore implements AutoCloseable {
   int nextSession() {
     Cluster cluster = store.get(RowKeys.cluster(), Cluster.parser());
     return cluster == null ? 0 : cluster.getNextSession();
+  }
+
+  /** Returns {@code Cluster.session_id_offset}. */
+  int sessionIdOffset() {
+    Cluster cluster = store.get(RowKeys.cluster(), Cluster.parser());
+    return cluster == null ? 0 : cluster.getSessionIdOffset();
+  }
+
+  void forEach(byte[] prefix, UncachedMetadataReader.ResultVisitor<RowView.Row> visitor)
+      throws IOException {
+    List<RowView.Row> page = store.scan(prefix, null, ROWS_PER_SCAN);
+    while (!page.isEmpty()) {
+      for (RowView.Row row : page) {
+        visitor.visit(row);
+      }
+      page = store.scan(prefix, page.get(page.size() - 1).key(), ROWS_PER_SCAN);
+    }
   }
 
   /** Returns the number of inodes, excluding those in the trash. */

@@ -54,6 +54,9 @@ public final class DumpWriter {
     if (header.smallWrites()) {
       line.raw("small_writes", true);
     }
+    if (header.backupIntervalSeconds() > 0) {
+      line.raw("backup_interval_seconds", header.backupIntervalSeconds());
+    }
     if (header.release() != null) {
       line.text("release", header.release());
     }

@@ -1,6 +1,6 @@
 /**
- * The {@code dump} and {@code load} commands, and the text format in which they store the metadata
- * of one file system.
+ * The {@code dump}, {@code load} and {@code recover} commands, and the text format in which they
+ * store the metadata of one file system.
  */
 @NullMarked
 package io.curvefs.cli.dump;

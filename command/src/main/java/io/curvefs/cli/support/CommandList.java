@@ -34,7 +34,9 @@ final class CommandList {
               "Manage file systems", List.of("fs", "volume", "quota", "source", "cachecluster")),
           Map.entry(
               "Run a cluster", List.of("metaserver", "cluster", "balance", "clients", "csi", "s3")),
-          Map.entry("Back up and migrate", List.of("backup", "restore", "dump", "load", "export")),
+          Map.entry(
+              "Back up and migrate",
+              List.of("backup", "restore", "recover", "dump", "load", "export")),
           Map.entry("Check and clean up", List.of("info", "fsck", "gc", "compact")),
           Map.entry("Measure", List.of("stats", "profile", "bench")));
 

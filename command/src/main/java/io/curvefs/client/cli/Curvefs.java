@@ -15,6 +15,7 @@ import io.curvefs.cli.cluster.ClusterCommand;
 import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
+import io.curvefs.cli.dump.RecoverCommand;
 import io.curvefs.cli.export.ExportCommand;
 import io.curvefs.cli.fs.FsCommand;
 import io.curvefs.cli.importing.ImportCommand;
@@ -72,6 +73,7 @@ import picocli.CommandLine.Command;
       BalanceCommand.class,
       BackupCommand.class,
       RestoreCommand.class,
+      RecoverCommand.class,
       CacheClusterCommand.class,
       MountCommand.class,
       UmountCommand.class,

@@ -76,6 +76,7 @@ class DumpFormatTest {
           new DumpHeader.DumpedBucket("data", "http://s3:9000", "us-east-1", false),
           86_400,
           false,
+          0,
           77,
           "00112233aabbccdd",
           List.of());
@@ -172,7 +173,17 @@ class DumpFormatTest {
         new DumpHeader.DumpedBucket("data", "", "us-east-1", false, options);
     DumpHeader header =
         new DumpHeader(
-            "train", HEADER.uuid(), HEADER.cluster(), TIME, bucket, 0, false, 77, null, List.of());
+            "train",
+            HEADER.uuid(),
+            HEADER.cluster(),
+            TIME,
+            bucket,
+            0,
+            false,
+            0,
+            77,
+            null,
+            List.of());
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -204,6 +215,7 @@ class DumpFormatTest {
             HEADER.bucket(),
             0,
             false,
+            0,
             77,
             null,
             sources);
@@ -235,6 +247,7 @@ class DumpFormatTest {
             HEADER.bucket(),
             0,
             false,
+            0,
             77,
             null,
             List.of(source));

@@ -189,6 +189,7 @@ class DumpSnapshotRowStoreTest {
                   0,
                   false,
                   0,
+                  0,
                   null,
                   List.of()));
       new TreeDumper(cut.resolveTransactions(), writer, TerminalProgressBar.NONE).write();

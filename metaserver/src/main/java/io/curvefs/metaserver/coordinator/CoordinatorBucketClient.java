@@ -44,7 +44,7 @@ public interface CoordinatorBucketClient {
   /**
    * Deletes a bounded number of the file system's objects.
    *
-   * @return whether none remain
+   * @return whether none remain, or another cluster has recovered them
    */
   boolean deleteBatch(FileSystem fileSystem) throws IOException;
 }

@@ -291,6 +291,10 @@ public final class CoordinatorService {
         && parked.reason() == UnownedBucketMarker.Reason.RELEASED) {
       throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(name));
     }
+    if (parked != null && parked.reason() == UnownedBucketMarker.Reason.REVOKED) {
+      // with this code, running mounts fail instead of waiting
+      throw new ErrorCodeException(ErrorCode.NO_SUCH_FILE_SYSTEM, parked.explain(name));
+    }
     BucketOptionsGate.requireSupportedBy(request.getSession(), fileSystem);
     // Without the setting, a downgrade of the worker is not logged, so support is not stored.
     boolean inlineBlocks = request.getInlineBlocks() && fileSystem.hasSmallWrites();

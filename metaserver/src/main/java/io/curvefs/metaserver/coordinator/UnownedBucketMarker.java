@@ -17,7 +17,8 @@ import org.jspecify.annotations.Nullable;
  * @param bucket the real bucket name
  */
 public record UnownedBucketMarker(Reason reason, String token, String bucket) {
-  private static final Pattern TEXT = Pattern.compile("(released|loading)-([0-9a-f]{16}):(.+)");
+  private static final Pattern TEXT =
+      Pattern.compile("(released|loading|revoked)-([0-9a-f]{16}):(.+)");
 
   /** A separator that cannot occur in a file system name. */
   private static final char BEFORE_TOKEN = ':';
@@ -27,7 +28,9 @@ public record UnownedBucketMarker(Reason reason, String token, String bucket) {
     /** The file system has released them. */
     RELEASED,
     /** The file system's metadata is still being loaded. */
-    LOADING
+    LOADING,
+    /** Another cluster has recovered the file system from its bucket. */
+    REVOKED
   }
 
   /** Creates an instance with a new random token. */
@@ -76,8 +79,12 @@ public record UnownedBucketMarker(Reason reason, String token, String bucket) {
           ("file system '%s' has released its objects: run 'curvefs load' on its dump, here"
                   + " or in another cluster")
               .formatted(fileSystem);
+      case REVOKED ->
+          ("file system '%s' was recovered in another cluster: mount it from there; 'curvefs fs"
+                  + " delete %s' removes it here and keeps the objects")
+              .formatted(fileSystem, fileSystem);
       case LOADING ->
-          "file system '%s' is not loaded yet: wait for 'curvefs load', or run it again"
+          "file system '%s' is not loaded yet: wait for 'curvefs load' or 'curvefs recover', or run it again"
               .formatted(fileSystem);
     };
   }

@@ -110,6 +110,11 @@ public final class BackupHolds implements AutoCloseable {
     }
   }
 
+  /** Notes a chunk row of another cluster's backup, from which the file system was recovered. */
+  public void observeChunk(int fileSystem, Row chunk) {
+    Objects.requireNonNull(filters.get(fileSystem)).observe(0, chunk);
+  }
+
   private static Row toRow(BackupRow row) {
     return new Row(row.getKey().toByteArray(), row.getValue().toByteArray());
   }

@@ -1,7 +1,10 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
+import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -20,6 +23,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 
 /** Holds one lazily created object store client per file system. Thread-safe. */
 final class BucketClientCache
@@ -27,6 +31,14 @@ final class BucketClientCache
   private static final int OBJECTS_PER_STEP = 1000;
 
   private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
+  private final Supplier<String> clusterUuid;
+
+  /** The {@link System#nanoTime} before the last successful ownership check, by file system. */
+  private final Map<Integer, Long> ownershipChecked = new ConcurrentHashMap<>();
+
+  BucketClientCache(Supplier<String> clusterUuid) {
+    this.clusterUuid = clusterUuid;
+  }
 
   @Override
   public ObjectStore of(FileSystem fileSystem) throws IOException {
@@ -35,6 +47,25 @@ final class BucketClientCache
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
+  }
+
+  /** Like {@link #of}, but blocks to check that no other cluster has recovered the file system. */
+  ObjectStore ofOwned(FileSystem fileSystem) throws IOException {
+    long now = System.nanoTime();
+    Long checked = ownershipChecked.get(fileSystem.getId());
+    if (checked == null || now - checked >= BucketOwnership.LEASE.toNanos()) {
+      ownership(fileSystem).requireNotRevoked();
+      ownershipChecked.put(fileSystem.getId(), now);
+    }
+    return of(fileSystem);
+  }
+
+  private BucketOwnership ownership(FileSystem fileSystem) throws IOException {
+    String cluster = clusterUuid.get();
+    if (cluster.isEmpty()) {
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is still joining its cluster");
+    }
+    return new BucketOwnership(of(fileSystem), fileSystem.getUuid(), cluster);
   }
 
   private static ObjectStore open(ObjectStoreConfig config) {
@@ -119,6 +150,9 @@ final class BucketClientCache
   public boolean deleteBatch(FileSystem fileSystem) throws IOException {
     ObjectStore store = of(fileSystem);
     try {
+      if (ownership(fileSystem).status() == BucketOwnership.Status.REVOKED) {
+        return true;
+      }
       ObjectListPage page =
           store.list(ObjectKeys.prefix(fileSystem.getUuid()), null, OBJECTS_PER_STEP);
       store.delete(page.objects().stream().map(ObjectListPage.ListedObject::key).toList());

@@ -11,6 +11,7 @@ import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
 import io.curvefs.metaserver.coordinator.BucketBackupJob;
 import io.curvefs.metaserver.coordinator.BucketBackupRunner;
+import io.curvefs.metaserver.coordinator.BucketHeartbeatJob;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
@@ -263,7 +264,15 @@ public final class MetaServer implements AutoCloseable {
             supply,
             timer);
 
-    BucketClientCache buckets = closeOnShutdown(new BucketClientCache());
+    BucketClientCache buckets = closeOnShutdown(new BucketClientCache(directory::clusterUuid));
+    BucketHeartbeatJob bucketHeartbeats =
+        closeOnShutdown(
+            new BucketHeartbeatJob(
+                coordinator,
+                groupPort,
+                buckets,
+                scheduler("bucket-heartbeat", 1),
+                closeOnShutdown(scheduler("bucket-heartbeat-call", 16))));
     CoordinatorJobRunner jobs =
         closeOnShutdown(
             new CoordinatorJobRunner(
@@ -343,7 +352,7 @@ public final class MetaServer implements AutoCloseable {
                 map::activeFileSystems,
                 map::isInUse,
                 finisher,
-                buckets,
+                buckets::ofOwned,
                 groupPort,
                 HoldReader.of(leaders),
                 heartbeats::isLive,
@@ -434,6 +443,7 @@ public final class MetaServer implements AutoCloseable {
     sessions.start();
     smallWrites.start();
     bucketBackups.start();
+    bucketHeartbeats.start();
     balance.start();
     moves.start();
     closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();

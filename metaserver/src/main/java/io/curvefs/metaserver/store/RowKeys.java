@@ -187,6 +187,10 @@ public final class RowKeys {
     return key(INLINE_BLOCK, fileSystem, inode, 8).putLong(slice).array();
   }
 
+  public static byte[] inlineBlocks(int fileSystem) {
+    return table(INLINE_BLOCK, fileSystem);
+  }
+
   static boolean isInlineBlock(byte[] key) {
     return key.length > 0 && key[0] == INLINE_BLOCK;
   }

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.ByteArrayOutputStream;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -19,6 +20,8 @@ import java.util.TreeMap;
 
 /** A bucket of a {@link MemoryS3Server}. Calls of its methods are not logged. Thread-safe. */
 public final class MemoryBucket {
+  private Duration clockOffset = Duration.ZERO;
+
   private static final String UNVERSIONED = "null";
   private static final int PART_BYTES_MIN = 5 << 20;
 
@@ -53,6 +56,11 @@ public final class MemoryBucket {
 
   public synchronized void enableVersioning() {
     versioned = true;
+  }
+
+  /** Shifts the modification times of later objects. */
+  public synchronized void advanceClock(Duration time) {
+    clockOffset = clockOffset.plus(time);
   }
 
   synchronized boolean isVersioned() {
@@ -109,7 +117,7 @@ public final class MemoryBucket {
     lastId++;
     // Real version ids contain characters that must be URL-encoded.
     String version = versioned ? "v+" + lastId : UNVERSIONED;
-    Instant now = Instant.now().truncatedTo(ChronoUnit.SECONDS);
+    Instant now = Instant.now().plus(clockOffset).truncatedTo(ChronoUnit.SECONDS);
     MemoryObject object =
         new MemoryObject(key, size, etag, version, now, storageClass, metadata, content);
     List<MemoryObject> all = new ArrayList<>(List.of(object));

@@ -1,0 +1,64 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.BucketOwnership.ClusterHeartbeat;
+import io.curvefs.objectstore.BucketProbe;
+import io.curvefs.objectstore.ObjectKeys;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Decides from heartbeats whether another cluster still uses a file system. It compares only times
+ * of the store's clock.
+ *
+ * @param initial the other clusters' heartbeats when the check began, newest first
+ */
+record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initial) {
+  private static final Duration TIMEOUT = BucketOwnership.HEARTBEAT_INTERVAL.multipliedBy(3);
+  private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
+
+  static BucketInUseCheck begin(BucketOwnership ownership) throws IOException {
+    return new BucketInUseCheck(ownership, ownership.otherOwners());
+  }
+
+  /** Waits until the last heartbeat has timed out, and fails if a new one arrives. */
+  void awaitTimeout() throws IOException {
+    if (initial.isEmpty()) {
+      return;
+    }
+    ClusterHeartbeat last = initial.get(0);
+    if (!last.time().isAfter(Instant.EPOCH)) {
+      throw new IOException(
+          "the store lists no modification times, so the old cluster may still be running: stop"
+              + " it, then pass --force");
+    }
+    Instant now = BucketProbe.storeTime(ownership.store(), ObjectKeys.prefix(ownership.fsUuid()));
+    long age = Math.max(0, Duration.between(last.time(), now).toSeconds());
+    long left = TIMEOUT.toSeconds() - age;
+    if (left > 0) {
+      System.err.printf(
+          "cluster %s used the bucket %d s ago; waiting up to %d s to see whether it has stopped%n",
+          last.cluster(), age, left);
+    }
+    long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(left);
+    while (System.nanoTime() - end < 0) {
+      InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+      requireNoNewHeartbeat();
+    }
+  }
+
+  void requireNoNewHeartbeat() throws IOException {
+    for (ClusterHeartbeat heartbeat : ownership.otherOwners()) {
+      if (!initial.contains(heartbeat)) {
+        throw new IOException(
+            ("cluster %s is still using the file system: stop its metaservers, or pass --force"
+                    + " to take the file system from it and lose the changes since the backup")
+                .formatted(heartbeat.cluster()));
+      }
+    }
+  }
+}

@@ -1,0 +1,153 @@
+package io.curvefs.cli.dump;
+
+import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.metaserver.backup.BackupReader;
+import io.curvefs.metaserver.backup.BucketBackups;
+import io.curvefs.metaserver.hold.BackupHolds;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.objectstore.DataObjectKey;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.BackupManifest;
+import io.curvefs.proto.BackupRows;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.HoldChange;
+import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.InlineBlocks;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.zip.GZIPOutputStream;
+
+/** A backup from a bucket, verified and converted to a dump in a temporary directory. */
+record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, DumpFile dump) {
+  private static final int BUFFER_BYTES = 1 << 16;
+  private static final int UPLOAD_THREADS = 64;
+
+  /** Session ids that are left to the old cluster, whose mounts may have written no object yet. */
+  private static final int SESSIONS_SKIPPED = 1 << 16;
+
+  /** Reads all rows of a backup, and fails if it is damaged. */
+  static void download(
+      BucketBackups bucket, BucketBackups.Listed backup, long rowCount, DumpSnapshotRowStore rows)
+      throws IOException {
+    try (InputStream in = bucket.open(backup);
+        ProgressLine progress = new ProgressLine()) {
+      BackupReader reader = new BackupReader(in, "the backup");
+      for (BackupRows batch = reader.next(); batch != null; batch = reader.next()) {
+        rows.add(batch.getRowsList());
+        progress.showTask("download", reader.rows(), rowCount);
+      }
+    }
+  }
+
+  /** Writes the downloaded rows as a dump. */
+  static DownloadedBackup convert(BackupManifest manifest, DumpSnapshotRowStore rows, Path file)
+      throws IOException {
+    FileSystem settings = manifest.getFileSystem();
+    BackupHeader taken = manifest.getHeader();
+    DumpHeader header =
+        DumpHeader.of(settings, taken.getClusterUuid(), taken.getTime(), rows.nextSession());
+    try (OutputStream out = new GZIPOutputStream(Files.newOutputStream(file), BUFFER_BYTES);
+        TerminalProgressBar bar = TerminalProgressBar.ofSteps("convert", rows.inodes())) {
+      DumpWriter writer = new DumpWriter(out, header);
+      new TreeDumper(rows.resolveTransactions(), writer, bar).write();
+      writer.end();
+    }
+    try (ProgressLine progress = new ProgressLine()) {
+      DumpFile dump =
+          DumpFile.check("the backup", file, lines -> progress.showTask("check", lines, 0));
+      DownloadedBackup backup = new DownloadedBackup(settings, rows, dump);
+      rows.forEach(RowKeys.inlineBlocks(settings.getId()), backup::markSupplied);
+      return backup;
+    }
+  }
+
+  private void markSupplied(Row row) {
+    InlineBlock block = row.parse(InlineBlock.parser());
+    if (InlineBlocks.isIntact(block)) {
+      dump.objects().markSupplied(keyOf(block));
+    }
+  }
+
+  private DataObjectKey keyOf(InlineBlock block) {
+    return new DataObjectKey(settings.getUuid(), block.getSlice(), 0, block.getData().size());
+  }
+
+  /** Uploads the referenced inline blocks, which the old cluster may never have uploaded. */
+  void uploadInlineBlocks(ObjectStore store) throws IOException {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(UPLOAD_THREADS);
+        ProgressLine progress = new ProgressLine()) {
+      AtomicLong done = new AtomicLong();
+      ObjectStoreCallPool.OrderedPipeline<Long> uploads =
+          threads
+          .new OrderedPipeline<>(count -> progress.showTask("uploading small writes", count, 0));
+      rows.forEach(
+          RowKeys.inlineBlocks(settings.getId()),
+          row -> {
+            InlineBlock block = row.parse(InlineBlock.parser());
+            if (dump.objects().isSupplied(keyOf(block))) {
+              uploads.add(
+                  () -> {
+                    store.putAndWait(
+                        ObjectKeys.block(keyOf(block)),
+                        List.of(ByteBuffer.wrap(block.getData().toByteArray())));
+                    return done.incrementAndGet();
+                  });
+            }
+          });
+      uploads.finish();
+    }
+  }
+
+  /**
+   * Skips the ids that the old cluster used after the backup. The bucket does not show all of them,
+   * and caches may still hold deleted objects. Ids that were ahead of the clock stay as far ahead.
+   */
+  void skipLaterIds(WallClock clock) {
+    WallClock taken = dump.header()::time;
+    WallClock created = settings::getCreated;
+    int now = Math.max(clock.idSeconds(), taken.idSeconds());
+    int sessionsAhead = Math.max(rows.sessionIdOffset(), rows.nextSession() - taken.idSeconds());
+    int secondsAhead = settings.getSliceSecondsMin() - created.idSeconds();
+    dump.objects()
+        .raiseHighestIds(
+            Math.max(dump.objects().sessionMax(), now + sessionsAhead) + SESSIONS_SKIPPED,
+            secondsAhead > 0 ? now + secondsAhead : 0);
+  }
+
+  /** Makes the recovered file system keep this backup's objects until it has its own backup. */
+  void holdObjects(AdminClient client, FileSystem recovered) throws IOException {
+    if (settings.getHolds().hasLimitSeconds()) {
+      HoldChange.Builder limit =
+          HoldChange.newBuilder()
+              .setFileSystem(recovered.getId())
+              .setLimitSeconds(settings.getHolds().getLimitSeconds());
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setChangeHolds(limit), CommandTimeouts.LONG);
+    }
+    try (BackupHolds hold =
+        BackupHolds.begin(
+            request -> client.callCoordinator(request, CommandTimeouts.LONG),
+            ObjectHold.Kind.AUTOMATIC_BACKUP,
+            List.of(recovered))) {
+      rows.forEach(
+          RowKeys.chunks(settings.getId()), row -> hold.observeChunk(recovered.getId(), row));
+      hold.complete();
+    }
+  }
+}
