@@ -42,7 +42,7 @@ import tools.jackson.databind.json.JsonMapper;
 /** Takes snapshots while two mounts change the tree and metaservers are killed. */
 @Timeout(900)
 class SnapshotConsistencyTest {
-  private static final Duration SOON = Duration.ofSeconds(120);
+  private static final Duration SOON = Duration.ofMinutes(2);
   private static final int DIRECTORIES = 6;
   private static final String FILE_SYSTEM = "versions";
 

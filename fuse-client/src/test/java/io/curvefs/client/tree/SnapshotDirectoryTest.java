@@ -1,6 +1,5 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.proto.StagedBlocks;
 import static io.curvefs.id.InodeId.ROOT;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -33,6 +32,7 @@ import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
+import io.curvefs.proto.StagedBlocks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.Xattr;

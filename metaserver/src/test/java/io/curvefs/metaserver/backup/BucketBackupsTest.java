@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.backup;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -211,9 +212,9 @@ class BucketBackupsTest {
     assertThat(read())
         .hasSize(4)
         .contains(prepared, decision)
-        .noneMatch(row -> row.toByteString().toStringUtf8().contains("SECRET"));
+        .noneMatch(row -> row.toByteString().toString(ISO_8859_1).contains("SECRET"));
     FileSystem stored = bucket.manifest(bucket.list().get(0)).getFileSystem();
-    assertThat(stored.toByteString().toStringUtf8()).doesNotContain("SECRET");
+    assertThat(stored.toByteString().toString(ISO_8859_1)).doesNotContain("SECRET");
     assertThat(stored.getBackupIntervalSeconds()).isEqualTo(60);
     assertThat(stored.getObjectStore().getOptions().getSse()).isEqualTo("s3");
     assertThat(stored.getSources(0).getStore().getAccessKey())
