@@ -15,6 +15,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -37,14 +39,23 @@ class StoredDataCompatibilityTest {
   @TempDir Path work;
   private boolean hasTokens;
 
+  /** Returns the commit of each release in the changelog. */
   static List<String> releases() throws IOException {
+    String table = Files.readString(Checkout.HOME.resolve("docs/operating/upgrading.md"));
     List<String> releases =
         Files.readAllLines(Checkout.HOME.resolve("CHANGELOG.md")).stream()
-            .filter(heading -> heading.startsWith("## ") && !heading.equals("## Unreleased"))
-            .map(heading -> heading.split(" ", -1)[1])
+            .filter(heading -> heading.startsWith("## ") && !heading.endsWith("(unreleased)"))
+            .map(heading -> commitOf(heading.split(" ", -1)[1], table))
             .toList();
     assertThat(releases).contains(FIRST_RELEASE);
     return releases;
+  }
+
+  private static String commitOf(String version, String table) {
+    Matcher row =
+        Pattern.compile("[|] " + Pattern.quote(version) + " [|] (\\p{XDigit}{7,}) ").matcher(table);
+    assertThat(row.find()).as("upgrading.md lists the commit of release %s", version).isTrue();
+    return row.group(1);
   }
 
   @ParameterizedTest

@@ -76,8 +76,8 @@ public enum RecordKind {
   DIRECTORY_HASHES(19),
 
   /**
-   * An entry that the kernel may have cached. Only workers of release 01bde676 write it; their
-   * successor removes it.
+   * An entry that the kernel may have cached. Only workers of release 0.3 write it; their successor
+   * removes it.
    */
   KERNEL_DENTRY(20),
 

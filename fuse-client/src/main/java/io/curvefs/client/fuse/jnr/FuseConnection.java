@@ -223,7 +223,7 @@ public final class FuseConnection {
   }
 
   /**
-   * Returns the descriptors for a successor. A worker of release 01bde676 uses only the first, and
+   * Returns the descriptors for a successor. A worker of release 0.3 uses only the first, and
    * cannot replay requests after a crash. Unless it has lock waiters to answer, it therefore gets
    * one that closes when it dies.
    *
