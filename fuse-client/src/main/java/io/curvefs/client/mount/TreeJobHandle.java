@@ -198,7 +198,9 @@ public final class TreeJobHandle implements AutoCloseable {
     return new IOException(
         switch (errno) {
           case Errno.EOPNOTSUPP, Errno.ENODATA ->
-              "the mount of " + name + " runs an older version: remount it with this version";
+              "the mount of "
+                  + name
+                  + " runs an older version: run 'curvefs upgrade' on it, or remount it";
           case MountControlClient.NOT_CONNECTED, CONNECTION_ABORTED ->
               "the mount process of " + name + " has ended: unmount it and mount it again";
           case Errno.EBUSY ->
