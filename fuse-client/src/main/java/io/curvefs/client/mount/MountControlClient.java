@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.activity.MountActivity;
 import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.runtime.libc.Errno;
 import java.io.ByteArrayInputStream;
@@ -145,6 +146,24 @@ public final class MountControlClient {
       values.put(line.substring(0, blank), Double.parseDouble(line.substring(blank + 1)));
     }
     return values;
+  }
+
+  /** Samples the mount and this user's jobs. Returns empty if the mount's version is too old. */
+  public Optional<MountActivity> activity() throws IOException {
+    return sample(MountControlHandler.ACTIVITY);
+  }
+
+  /**
+   * Like {@link #activity}. For the next minute, the mount also counts the descendants of this
+   * process as a job of their own, which {@link MountActivity#caller} names.
+   */
+  public Optional<MountActivity> activityOfDescendants() throws IOException {
+    return sample(MountControlHandler.ACTIVITY_OF_DESCENDANTS);
+  }
+
+  private Optional<MountActivity> sample(String name) throws IOException {
+    byte[] value = channel.find(name, Errno.EOPNOTSUPP, Errno.ENODATA);
+    return value == null ? Optional.empty() : Optional.of(MountActivity.decode(value));
   }
 
   /** Returns the metrics in the Prometheus text format. Needs CAP_SYS_ADMIN. */

@@ -31,6 +31,15 @@ public interface ControlXattrs {
    */
   String METRICS = "trusted.curvefs.metrics";
 
+  /**
+   * A sample of the mount's counters and of the caller's jobs. In the system namespace, any user
+   * can read it, even while the metaservers are down.
+   */
+  String ACTIVITY = "system.curvefs.activity";
+
+  /** Like {@link #ACTIVITY}, and makes the mount count the caller's descendants separately. */
+  String ACTIVITY_OF_DESCENDANTS = ACTIVITY + ".descendants";
+
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
     /** The uid and gid of a caller that a mount with the option idmap cannot identify. */
