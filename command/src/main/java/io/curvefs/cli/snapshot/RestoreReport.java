@@ -12,18 +12,20 @@ import io.curvefs.client.tree.CloneCounts;
 import io.curvefs.client.tree.RemoveJob;
 import io.curvefs.client.tree.RestoreCounts;
 import io.curvefs.client.tree.SnapshotDiffJob;
+import io.curvefs.client.tree.SnapshotLayout;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** Prints the progress and the result of a restore, and the state in which a failure leaves it. */
 final class RestoreReport implements TreeJobRunner.Listener {
   private final String snapshot;
   private final Path tree;
-  private final @Nullable String savedAs;
+  private final @Nullable Path saved;
   private final boolean json;
   private final ProgressLine progress = new ProgressLine();
   private final long begun = System.nanoTime();
@@ -32,18 +34,32 @@ final class RestoreReport implements TreeJobRunner.Listener {
   /**
    * Creates the report.
    *
-   * @param savedAs the name for the present state of a tree that is rolled back; null for a new
+   * @param saved the snapshot of the present state of a tree that is rolled back; null for a new
    *     tree
    */
-  RestoreReport(String snapshot, Path tree, @Nullable String savedAs, boolean json) {
+  RestoreReport(String snapshot, Path tree, @Nullable Path saved, boolean json) {
     this.snapshot = snapshot;
     this.tree = tree;
-    this.savedAs = savedAs;
+    this.saved = saved;
     this.json = json;
   }
 
   private long count(String name) {
     return counts.getOrDefault(name, 0L);
+  }
+
+  private String savedName() {
+    return FileNameCodec.of(Objects.requireNonNull(saved).getFileName());
+  }
+
+  private String keptIn() {
+    return FileNameCodec.of(Objects.requireNonNull(saved)) + SnapshotLayout.REPLACED_SUFFIX;
+  }
+
+  private String keptAdvice() {
+    return "any replaced entries are in "
+        + TerminalEscaper.escape(keptIn())
+        + ": move out what you need, then delete it with 'curvefs remove'";
   }
 
   private boolean hasChangedTree() {
@@ -58,6 +74,10 @@ final class RestoreReport implements TreeJobRunner.Listener {
   }
 
   private String phase() {
+    long checked = count(RestoreCounts.CHECK + SnapshotDiffJob.COMPARED);
+    if (checked > 0) {
+      return "checked %d replaced entries".formatted(checked);
+    }
     if (hasChangedTree()) {
       return "applied %d of %d changes"
           .formatted(count(RestoreCounts.APPLIED), count(RestoreCounts.CHANGES));
@@ -66,7 +86,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
       return "saving the present state: %d files"
           .formatted(count(RestoreCounts.SAVE + CloneCounts.FILES));
     }
-    return savedAs == null || counts.containsKey(RestoreCounts.CHANGES)
+    return saved == null || counts.containsKey(RestoreCounts.CHANGES)
         ? "prepared %d files, %s"
             .formatted(count(CloneCounts.FILES), ByteSize.text(count(CloneCounts.BYTES)))
         : "compared %d entries".formatted(count(SnapshotDiffJob.COMPARED));
@@ -97,11 +117,12 @@ final class RestoreReport implements TreeJobRunner.Listener {
   /** Describes the loss of contact with the job, which may have gone on since its last status. */
   IOException lost(IOException cause) {
     progress.clear();
-    return savedAs == null
+    return saved == null
         ? cause
         : new IOException(
             cause.getMessage()
-                + "; the tree may be partly rolled back: repeat this command to finish",
+                + "; the tree may be partly rolled back: repeat this command to finish; "
+                + keptAdvice(),
             cause);
   }
 
@@ -114,8 +135,9 @@ final class RestoreReport implements TreeJobRunner.Listener {
           TreeJobRunner.describe(tree, last.getFailure())
               + (hasChangedTree()
                   ? "; the tree is partly rolled back: run the command again to finish, or restore '"
-                      + savedAs
-                      + "' to undo it"
+                      + savedName()
+                      + "' to undo it; "
+                      + keptAdvice()
                   : "; nothing was restored"));
       return 1;
     }
@@ -123,6 +145,10 @@ final class RestoreReport implements TreeJobRunner.Listener {
       warn(
           "no permission to preserve the owner or group of %d inodes, and %d extended attributes"
               .formatted(count(CloneCounts.OWNERS_LOST), count(CloneCounts.ATTRIBUTES_LOST)));
+    }
+    boolean isKept = count(RestoreCounts.KEPT) > 0;
+    if (isKept) {
+      warn(keptAdvice());
     }
     double seconds = (System.nanoTime() - begun) / 1e9;
     if (json) {
@@ -133,8 +159,9 @@ final class RestoreReport implements TreeJobRunner.Listener {
               .with("files", count(CloneCounts.FILES))
               .with("directories", count(CloneCounts.DIRECTORIES))
               .with("bytes", count(CloneCounts.BYTES))
-              .withIf(savedAs != null, "changes", count(RestoreCounts.CHANGES))
-              .withIf(hasChangedTree(), "saved_as", String.valueOf(savedAs))
+              .withIf(saved != null, "changes", count(RestoreCounts.CHANGES))
+              .withIf(hasChangedTree(), "saved_as", saved == null ? "" : savedName())
+              .withIf(isKept, "kept_in", isKept ? keptIn() : "")
               .with("seconds", seconds));
     } else {
       System.out.println(TerminalEscaper.escape(summary(seconds)));
@@ -144,7 +171,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
 
   private String summary(double seconds) {
     String path = FileNameCodec.of(tree);
-    if (savedAs == null) {
+    if (saved == null) {
       return "restored snapshot '%s' to %s: %d files (%s) in %.1f s"
           .formatted(
               snapshot,
@@ -155,7 +182,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
     }
     return hasChangedTree()
         ? "rolled %s back to snapshot '%s': %d changes in %.1f s; its previous state is snapshot '%s'"
-            .formatted(path, snapshot, count(RestoreCounts.CHANGES), seconds, savedAs)
+            .formatted(path, snapshot, count(RestoreCounts.CHANGES), seconds, savedName())
         : "%s already matches snapshot '%s'".formatted(path, snapshot);
   }
 }

@@ -9,7 +9,7 @@ import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** Lists the differences between a snapshot and another snapshot or the live tree. */
@@ -39,26 +39,17 @@ public final class SnapshotDiffCommand implements Callable<Integer> {
       description = "Name of another snapshot. Default: the live tree")
   private @Nullable String newer;
 
-  @Option(
-      names = "--threads",
-      paramLabel = "N",
-      defaultValue = "8",
-      description = "Number of batches of files compared in parallel. Default: ${DEFAULT-VALUE}")
-  private int threads;
-
-  @Option(names = "--json", description = "Print JSON.")
-  private boolean json;
+  @Mixin private SnapshotJobOptions options;
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
-    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+    TreeRequest.Builder request = options.newRequest();
     request.getDiffSnapshotBuilder().setSnapshot(source.ticket(older));
     Path other = newer == null ? source.tree() : source.existingSnapshot(newer);
     try (TreeJobHandle job = TreeJobHandle.start(other, request.build());
         ProgressLine progress = new ProgressLine()) {
-      DiffReport report = new DiffReport(other, json, progress, job::cancel);
+      DiffReport report = new DiffReport(other, options.json(), progress, job::cancel);
       return report.finish(TreeJobRunner.await(job, report));
     }
   }

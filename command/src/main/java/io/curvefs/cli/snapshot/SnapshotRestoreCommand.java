@@ -18,6 +18,7 @@ import java.util.Locale;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -59,19 +60,10 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
   @Option(names = "--in-place", description = "Roll DIR back instead of creating DST.")
   private boolean inPlace;
 
-  @Option(
-      names = "--threads",
-      paramLabel = "N",
-      defaultValue = "8",
-      description = "Number of batches of files restored in parallel. Default: ${DEFAULT-VALUE}")
-  private int threads;
-
-  @Option(names = "--json", description = "Print JSON.")
-  private boolean json;
+  @Mixin private SnapshotJobOptions options;
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
     if (inPlace == (destination != null)) {
       throw new IllegalArgumentException(
           "give either a new directory DST, or --in-place to roll DIR back");
@@ -98,12 +90,12 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
           "%s is not in the snapshot's mount: choose a path there, or copy %s with 'cp -a'"
               .formatted(FileNameCodec.of(tree), FileNameCodec.of(source.snapshot(name))));
     }
-    TreeRequest.Builder request = TreeRequest.newBuilder();
+    TreeRequest.Builder request = options.newRequest();
     request
         .getRestoreSnapshotBuilder()
         .setSnapshot(ticket)
         .setName(ByteString.copyFrom(FileNameCodec.bytes(tree.getFileName())));
-    return run(parent, request, new RestoreReport(name, tree, null, json));
+    return run(parent, request, new RestoreReport(name, tree, null, options.json()));
   }
 
   private int rollBack(SnapshotSource source) throws IOException {
@@ -118,13 +110,13 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
     }
     return run(
         source.parent(),
-        TreeRequest.newBuilder().setRollBack(rollBack),
-        new RestoreReport(name, source.tree(), savedAs, json));
+        options.newRequest().setRollBack(rollBack),
+        new RestoreReport(name, source.tree(), source.snapshot(savedAs), options.json()));
   }
 
   private int run(Path parent, TreeRequest.Builder request, RestoreReport report)
       throws IOException {
-    TreeJobHandle job = TreeJobHandle.start(parent, request.setThreads(threads).build());
+    TreeJobHandle job = TreeJobHandle.start(parent, request.build());
     try (job) {
       return report.finish(TreeJobRunner.await(job, report));
     } catch (IOException e) {

@@ -8,8 +8,18 @@ import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.testing.TestSeed;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -209,26 +219,127 @@ setfacl -b kept; setfattr -x user.old kept; setfattr -n user.new -v 1 kept; chow
     Mount pod = SharedCluster.get().unmounted(one.fileSystem(), "subdir=/volume");
     pod.mount();
     try {
-      Shell.bash(pod.root(), "touch {100..399}");
+      Shell.bash(pod.root(), "mkdir {100..199}; touch {100..199}/f");
       snapshot("create", pod.root(), "v1").ok();
-      Shell.bash(pod.root(), "rm {100..399}");
+      Shell.bash(pod.root(), "rm */f");
       long worker = pod.pid();
       CompletableFuture<Shell.Result> first =
           CompletableFuture.supplyAsync(
               () -> snapshot("restore", pod.root(), "v1", "--in-place", "--threads", 1));
       Shell.bash(
           pod.root(),
-          "until [ -e 100 ] || ((SECONDS > 60)); do sleep 0.01; done; kill -9 " + worker);
+          "until compgen -G '*/f' || ((SECONDS > 60)); do sleep 0.01; done; kill -9 " + worker);
       assertThat(first.get().err()).contains("may be partly rolled back");
       pod.awaitServing();
 
       snapshot("restore", pod.root(), "v1", "--in-place").ok();
 
-      assertThat(Shell.bash(one.root(), "ls volume")).hasLineCount(300);
+      assertThat(Shell.bash(one.root(), "ls volume/*/f")).hasLineCount(100);
       assertThat(snapshot("diff", pod.root(), "v1").ok().out()).isEmpty();
-      assertThat(Shell.bash(pod.root(), "ls -A .snapshots")).doesNotContain(".curvefs-");
+      assertThat(Shell.bash(pod.root(), "ls -A .snapshots"))
+          .doesNotContain(".curvefs-")
+          .containsOnlyOnce(".replaced");
     } finally {
       pod.unmount();
+    }
+  }
+
+  @Test
+  void a_user_restores_foreign_files_as_their_own_and_only_once() {
+    Shell.bash(one.root(), "mkdir -m 2775 team; chgrp 2000 team");
+    Path tree =
+        tree(
+            "team/data",
+            "chmod 2775 .; echo 1 | tee mine theirs same; chown 1000 mine; chmod 6755 *");
+    Shell.bash(tree, "rm mine theirs");
+    // The capability only lets the user reach the build and the mount.
+    String restore =
+        "setpriv --reuid 1000 --regid 1000 --groups 2000 --inh-caps +dac_read_search"
+            + " --ambient-caps +dac_read_search --securebits +no_setuid_fixup "
+            + Checkout.CURVEFS
+            + " snapshot restore . v1 --in-place 2>&1";
+    assertThat(Shell.bash(tree, restore)).contains("owner or group of 1 inodes", "2 changes");
+    assertThat(Shell.bash(tree, "stat -c '%n %a %u:%g' *").lines())
+        .containsExactly("mine 6755 1000:2000", "same 6755 0:2000", "theirs 755 1000:2000");
+    assertThat(Shell.bash(tree, restore)).contains("already matches");
+  }
+
+  /** Every write has new bytes, and some keep the size and the modification time. */
+  private static String randomChanges(Random random) {
+    List<String> changes =
+        List.of(
+            "mkdir -p $a",
+            "mkdir -p $(dirname $a) && echo $n > $a",
+            "mkdir -p $(dirname $a) && echo $n >> $a",
+            "[ -f $a ] && t=$(stat -c %y $a) && echo $n 1<> $a && touch -d \"$t\" $a",
+            "rm -r $a",
+            "mv -T $a $b",
+            "ln -fT $a $b",
+            "chmod 7$((n % 8))0 $a");
+    Supplier<String> path =
+        () ->
+            random
+                .ints(1 + random.nextInt(3), 0, 3)
+                .mapToObj(Integer::toString)
+                .collect(Collectors.joining("/"));
+    StringBuilder script = new StringBuilder();
+    for (int i = 0; i < 40; i++) {
+      script.append(
+          "a=%s b=%s n=%d; %s || true; "
+              .formatted(
+                  path.get(),
+                  path.get(),
+                  random.nextInt(100_000_000, 999_999_999),
+                  changes.get(random.nextInt(changes.size()))));
+    }
+    return script.toString();
+  }
+
+  /** Returns the bytes of each file; directories end with a slash and have none. */
+  private static Map<String, String> contents(Path tree) throws IOException {
+    Map<String, String> contents = new HashMap<>();
+    try (Stream<Path> paths = Files.walk(tree)) {
+      for (Path path : paths.toList()) {
+        boolean isFile = Files.isRegularFile(path);
+        contents.put(
+            tree.relativize(path) + (isFile ? "" : "/"), isFile ? Files.readString(path) : "");
+      }
+    }
+    return contents;
+  }
+
+  @Test
+  void after_random_changes_a_diff_matches_the_bytes_and_a_rollback_gives_the_snapshot()
+      throws IOException {
+    for (long seed : TestSeed.range(2)) {
+      Random random = new Random(seed);
+      Path tree = tree("random" + seed, randomChanges(random));
+      String original = Shell.bash(tree, DESCRIBE);
+      Map<String, String> before = contents(tree);
+      for (int round = 0; round < 2; round++) {
+        Shell.bash(tree, randomChanges(random));
+        Map<String, String> after = contents(tree);
+        List<String> expected = new ArrayList<>();
+        before.forEach(
+            (path, bytes) -> {
+              String now = after.remove(path);
+              if (!bytes.equals(now)) {
+                expected.add((now == null ? "D " : "M ") + path);
+              }
+            });
+        after.keySet().forEach(path -> expected.add("A " + path));
+        assertThat(
+                snapshot("diff", tree, "v1")
+                    .ok()
+                    .out()
+                    .lines()
+                    .filter(line -> !line.startsWith("P ")))
+            .containsExactlyInAnyOrderElementsOf(expected);
+
+        assertThat(json(snapshot("restore", tree, "v1", "--in-place", "--json")).has("kept_in"))
+            .isFalse();
+        assertThat(Shell.bash(tree, DESCRIBE)).isEqualTo(original);
+      }
     }
   }
 }

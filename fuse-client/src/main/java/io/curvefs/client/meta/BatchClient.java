@@ -16,6 +16,7 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Rename;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.ShareFiles;
 import java.util.ArrayList;
@@ -92,6 +93,20 @@ public final class BatchClient implements TreeReader {
       }
     }
     return replaced;
+  }
+
+  /** Exchanges at least one pair of entries; see {@code SwapEntries}. Does not enforce quotas. */
+  public void swap(List<Rename> pairs) throws ErrorCodeException {
+    MutateRequest.Builder request = MutateRequest.newBuilder();
+    request.getSwapEntriesBuilder().addAllPairs(pairs);
+    try {
+      send(new InodeId(pairs.get(0).getParent()), request);
+    } finally {
+      for (Rename pair : pairs) {
+        mutator.swapped(new InodeId(pair.getParent()), pair.getName());
+        mutator.swapped(new InodeId(pair.getNewParent()), pair.getNewName());
+      }
+    }
   }
 
   /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */

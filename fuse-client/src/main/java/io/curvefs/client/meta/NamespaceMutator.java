@@ -257,6 +257,16 @@ public final class NamespaceMutator {
     return changed;
   }
 
+  /** Forgets an entry that a batch may have moved, and the attributes that change with it. */
+  void swapped(InodeId parent, ByteString name) {
+    CachedDentry last = names.peek(parent, name);
+    if (last != null && last.child != 0) {
+      cache.expire(new InodeId(last.child));
+    }
+    names.invalidate(parent, name);
+    cache.expire(parent);
+  }
+
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws ErrorCodeException {
     Link.Builder link =
         Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);

@@ -17,6 +17,7 @@ import io.curvefs.slice.VisibleExtents;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BinaryOperator;
 
 /**
  * Compares two inodes of one type by their metadata. Files with different data never compare equal;
@@ -36,11 +37,16 @@ record InodeComparison(MetadataReader reads, TreeJobContext job) {
     }
   }
 
-  PathChange.Kind compare(InodeContents one, InodeContents other) throws ErrorCodeException {
+  /** For {@code alternative}, see {@link TreeDiff.Visitor#alternative}. */
+  PathChange.Kind compare(InodeContents one, InodeContents other, BinaryOperator<Inode> alternative)
+      throws ErrorCodeException {
     if (!sameData(one, other)) {
       return PathChange.Kind.MODIFIED;
     }
-    return sameAttributes(one.getInode(), other.getInode()) && xattrs(one).equals(xattrs(other))
+    Inode a = one.getInode();
+    Inode b = other.getInode();
+    return (sameAttributes(a, b) || sameAttributes(alternative.apply(a, b), b))
+            && xattrs(one).equals(xattrs(other))
         ? PathChange.Kind.UNCHANGED
         : PathChange.Kind.ATTRIBUTES;
   }

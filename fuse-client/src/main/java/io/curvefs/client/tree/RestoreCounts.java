@@ -11,6 +11,12 @@ public final class RestoreCounts {
   /** Prefixes the counters of the snapshot of the present state. */
   public static final String SAVE = "save.";
 
+  /** Prefixes the counters of the comparison of the replaced entries with that snapshot. */
+  public static final String CHECK = "check.";
+
+  /** Positive if the replaced entries are kept, because that snapshot may lack some. */
+  public static final String KEPT = "kept";
+
   /** Prefixes the counters of the removal of temporary directories. */
   public static final String CLEANUP = "cleanup.";
 

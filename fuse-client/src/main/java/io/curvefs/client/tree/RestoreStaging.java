@@ -56,25 +56,42 @@ final class RestoreStaging implements AutoCloseable {
     InodeId found = namespace.fetchChild(parent, abandoned);
     if (job.caller().owns(namespace.freshAttributes(found).uid())
         && namespace.meta().reads().xattrNames(found).contains(MARKER)) {
-      namespace.mutator().renameNoReplace(parent, abandoned, parent, reserved.name());
-      mount.vfs().trees().invalidateKernelEntry(parent, abandoned);
+      rename(abandoned, reserved.name());
       id = found;
     }
   }
 
   /** Creates the directory. */
   InodeId create() throws ErrorCodeException {
-    InodeId made = makeDirectory(mount, job, parent, reserved.name());
+    CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
+    InodeId made =
+        mount
+            .vfs()
+            .entries()
+            .make(owner, parent, reserved.name(), FileType.DIRECTORY, OWNER_ONLY, 0)
+            .id();
     id = made;
     mount.namespace().setXattr(SetXattr.newBuilder().setInode(made.value()).setName(MARKER));
     return made;
   }
 
-  static InodeId makeDirectory(
-      TreeServices mount, TreeJobContext job, InodeId parent, ByteString name)
-      throws ErrorCodeException {
-    CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
-    return mount.vfs().entries().make(owner, parent, name, FileType.DIRECTORY, OWNER_ONLY, 0).id();
+  /** Gives the directory an ordinary name, under which neither this nor a later job removes it. */
+  void keepAs(ByteString name) throws ErrorCodeException {
+    requireIntact();
+    rename(reserved.name(), name);
+  }
+
+  /** Undoes {@link #keepAs}. */
+  void release(ByteString name) throws ErrorCodeException {
+    if (id != null && id.equals(find(mount.namespace(), parent, name))) {
+      rename(name, reserved.name());
+    }
+  }
+
+  private void rename(ByteString from, ByteString to) throws ErrorCodeException {
+    mount.namespace().mutator().renameNoReplace(parent, from, parent, to);
+    mount.vfs().trees().invalidateKernelEntry(parent, from);
+    mount.vfs().trees().invalidateKernelEntry(parent, to);
   }
 
   /** Fails if another job is removing the directory, because this mount's session had expired. */

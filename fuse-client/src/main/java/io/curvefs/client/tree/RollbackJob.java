@@ -3,16 +3,20 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.tree.RollbackPlan.DirectoryChanges;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.RollBackTree;
 import io.curvefs.proto.SnapshotTree;
 import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiConsumer;
 
 /**
  * Makes a live tree equal to a snapshot. Invariant: the tree changes only after all replacements
- * are complete and its present state is saved, and each name then changes atomically. A rollback
- * keeps no state, so running it again after a crash finds and applies the remaining changes.
+ * are complete and its present state is saved, and a replaced entry is deleted only after it has
+ * left the tree and was found in the saved state. A rollback keeps no state, so running it again
+ * after a crash finds and applies the remaining changes.
  */
 record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree request) implements TreeJob {
   private static final long PLAN_BYTES_MAX = Runtime.getRuntime().maxMemory() / 4;
@@ -53,10 +57,40 @@ record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree request) i
       SnapshotTree save =
           SnapshotTree.newBuilder().setSource(name).setName(request.getSaveAs()).build();
       job.step(RestoreCounts.SAVE, job.directory()).run(new SnapshotCreateJob(mount, save));
-      staging.requireIntact();
       job.checkCancelled();
+      ByteString replaced =
+          request.getSaveAs().concat(ByteString.copyFromUtf8(SnapshotLayout.REPLACED_SUFFIX));
+      staging.keepAs(replaced);
       job.count(RestoreCounts.APPLIED, 0);
       job.uncancellableStep("", job.caller(), tree).run(rollback::apply);
+      if (isAllSaved(job, rollback, snapshots.id())) {
+        staging.release(replaced);
+      } else {
+        job.count(RestoreCounts.KEPT, 1);
+      }
+    }
+  }
+
+  /** Reports the entries that were written between the automatic snapshot and their replacement. */
+  private boolean isAllSaved(TreeJobContext job, StagedRollback rollback, InodeId snapshots) {
+    AtomicBoolean isSaved = new AtomicBoolean(true);
+    BiConsumer<ByteString, ByteString> report =
+        (path, kept) -> {
+          isSaved.set(false);
+          job.skip(
+              path,
+              ErrorCode.EBUSY,
+              "changed during the rollback, and kept as " + kept.toStringUtf8());
+        };
+    try {
+      InodeId saved = mount.namespace().fetchChild(snapshots, request.getSaveAs());
+      job.uncancellableStep(RestoreCounts.CHECK, job.caller(), saved)
+          .run(step -> rollback.findUnsaved(step, saved, report));
+      return isSaved.get();
+    } catch (IOException e) {
+      job.skip(
+          ByteString.EMPTY, ErrorCode.EIO, "cannot check the replaced entries: " + e.getMessage());
+      return false;
     }
   }
 }

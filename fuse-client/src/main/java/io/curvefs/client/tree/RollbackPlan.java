@@ -62,9 +62,8 @@ final class RollbackPlan implements TreeDiff.Visitor {
    * A name to restore, replace or remove, with everything below it.
    *
    * @param saved null if the snapshot lacks the name
-   * @param current null if the live tree lacks the name
    */
-  record EntryChange(ByteString name, @Nullable Dentry saved, @Nullable FileType current) {}
+  record EntryChange(ByteString name, @Nullable Dentry saved) {}
 
   /** A directory that keeps its inode, and whose entries or attributes change. */
   record DirectoryChanges(
@@ -123,6 +122,13 @@ final class RollbackPlan implements TreeDiff.Visitor {
     } else if (differs) {
       change(pair);
     }
+  }
+
+  /** Otherwise every run would replace the files whose owner the caller cannot restore. */
+  @Override
+  public Inode alternative(Inode saved, Inode current) {
+    InodeContents source = InodeContents.newBuilder().setInode(saved).build();
+    return CloneTemplate.of(ByteString.EMPTY, source, caller, current.getGid()).entry().getInode();
   }
 
   /** Nested snapshots stay, with their snapshot directory even if that is new. */
@@ -200,10 +206,9 @@ final class RollbackPlan implements TreeDiff.Visitor {
       reserve(ENTRY_BYTES + pair.name().size());
       Inode saved = inode(pair.saved());
       Dentry dentry = Dentry.newBuilder().setChild(saved.getId()).setType(saved.getType()).build();
-      FileType current = pair.current() == null ? null : inode(pair.current()).getType();
       changesOf(parent)
           .entries
-          .add(new EntryChange(pair.name(), pair.saved() == null ? null : dentry, current));
+          .add(new EntryChange(pair.name(), pair.saved() == null ? null : dentry));
     }
   }
 

@@ -21,6 +21,9 @@ public final class SnapshotLayout {
   /** Snapshots leave out directories whose names have this prefix. */
   public static final String EXCLUDED_PREFIX = RestoreStaging.PREFIX;
 
+  /** After the name of a rollback's automatic snapshot: the directory of the replaced entries. */
+  public static final String REPLACED_SUFFIX = ".replaced";
+
   private static final int NAME_BYTES_MAX = 255;
 
   private SnapshotLayout() {}

@@ -3,16 +3,18 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.NamespaceMutator;
 import io.curvefs.client.tree.RollbackPlan.DirectoryChanges;
 import io.curvefs.client.tree.RollbackPlan.EntryChange;
+import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
-import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.PathChange;
+import io.curvefs.proto.Rename;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -21,12 +23,20 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 
 /**
  * Carries out a {@link RollbackPlan}, which has checked the permissions and quotas. Each changed
- * directory has a counterpart in the staging directory, from which entries are renamed into it.
+ * directory has a counterpart in the staging directory, with which it swaps entries. Nothing is
+ * deleted: the counterparts end up with all that was replaced.
  */
 final class StagedRollback {
+  /** So many names change in one transaction, although each may need reads from other groups. */
+  private static final int ATOMIC_NAMES_MAX = 32;
+
+  private static final int BATCH_NAMES = 128;
+  private static final int OWNER_ONLY = 0700;
+
   private final TreeServices mount;
   private final NamespaceClient namespace;
   private final List<DirectoryChanges> directories;
@@ -55,8 +65,18 @@ final class StagedRollback {
 
   private void prepare(TreeJobContext job, TreeClone clone, DirectoryChanges directory)
       throws IOException {
-    ByteString name = ByteString.copyFromUtf8(Long.toString(directory.id().value()));
-    InodeId counterpart = RestoreStaging.makeDirectory(mount, job, job.directory(), name);
+    mount.vfs().trees().chargeInode(job.directory());
+    // The restored files are then in their directory's Raft group, like any new file.
+    Create.Builder create =
+        Create.newBuilder()
+            .setNear(directory.id().value())
+            .setParent(job.directory().value())
+            .setName(counterpartName(directory))
+            .setType(FileType.DIRECTORY)
+            .setMode(OWNER_ONLY)
+            .setUid(job.caller().uid())
+            .setGid(job.caller().gid());
+    InodeId counterpart = namespace.mutator().create(create).id();
     counterparts.put(directory.id(), counterpart);
     CloneDirectory copy = new CloneDirectory(counterpart, directory.path(), false);
     List<EntryChange> entries = directory.entries();
@@ -75,6 +95,14 @@ final class StagedRollback {
     pages.join();
   }
 
+  private static ByteString counterpartName(DirectoryChanges directory) {
+    return ByteString.copyFromUtf8(Long.toString(directory.id().value()));
+  }
+
+  private InodeId counterpart(DirectoryChanges directory) {
+    return Objects.requireNonNull(counterparts.get(directory.id()));
+  }
+
   /** Changes the live tree. */
   void apply(TreeJobContext job) throws IOException {
     TaskGroup tasks = job.newGroup();
@@ -85,6 +113,10 @@ final class StagedRollback {
       }
     }
     tasks.join();
+    if (directories.stream().mapToLong(one -> one.entries().size()).sum() <= ATOMIC_NAMES_MAX) {
+      swap(job, directories.stream().flatMap(one -> batch(one, 0).stream()).toList());
+      return;
+    }
     for (DirectoryChanges directory : directories) {
       tasks.run(() -> restoreEntries(job, directory));
     }
@@ -126,44 +158,93 @@ final class StagedRollback {
     job.count(RestoreCounts.APPLIED, 1);
   }
 
-  /**
-   * The directory's mtime advances, which tells programs that cache its listing to read it again.
-   */
   private void restoreEntries(TreeJobContext job, DirectoryChanges directory) throws IOException {
-    InodeId live = directory.id();
-    InodeId staged = Objects.requireNonNull(counterparts.get(live));
-    for (EntryChange entry : directory.entries()) {
-      try {
-        change(live, staged, entry);
-      } catch (ErrorCodeException e) {
-        if (entry.saved() != null || e.errorCode() != ErrorCode.ENOENT) {
-          throw new TreeJobException(
-              new CloneDirectory(live, directory.path(), false).pathOf(entry.name()), e);
-        }
-      } finally {
-        mount.vfs().trees().invalidateKernelEntry(live, entry.name());
+    try {
+      for (int from = 0; from < directory.entries().size(); from += BATCH_NAMES) {
+        swap(job, batch(directory, from));
       }
-      job.count(RestoreCounts.APPLIED, 1);
+    } catch (ErrorCodeException e) {
+      throw new TreeJobException(directory.path(), e);
     }
-    mount.vfs().trees().invalidateKernelAttributes(live);
   }
 
-  /** Sends one atomic request. A directory that has to go ends up in the staging directory. */
-  private void change(InodeId live, InodeId staged, EntryChange entry) throws ErrorCodeException {
-    NamespaceMutator mutator = namespace.mutator();
-    ByteString name = entry.name();
-    Dentry saved = entry.saved();
-    boolean isDirectory = entry.current() == FileType.DIRECTORY;
-    if (saved == null && isDirectory) {
-      mutator.renameNoReplace(live, name, staged, name);
-    } else if (saved == null) {
-      mutator.unlink(live, name);
-    } else if (entry.current() == null) {
-      mutator.renameNoReplace(staged, name, live, name);
-    } else if (isDirectory || saved.getType() == FileType.DIRECTORY) {
-      mutator.exchange(staged, name, live, name);
-    } else {
-      mutator.rename(staged, name, live, name);
+  private List<Rename> batch(DirectoryChanges directory, int from) {
+    Rename.Builder pair =
+        Rename.newBuilder()
+            .setParent(directory.id().value())
+            .setNewParent(counterpart(directory).value());
+    List<EntryChange> entries = directory.entries();
+    return entries.subList(from, Math.min(entries.size(), from + BATCH_NAMES)).stream()
+        .map(entry -> pair.setName(entry.name()).setNewName(entry.name()).build())
+        .toList();
+  }
+
+  /** A directory's mtime advances, which tells programs that cache its listing to read it again. */
+  private void swap(TreeJobContext job, List<Rename> pairs) throws ErrorCodeException {
+    if (pairs.isEmpty()) {
+      return;
     }
+    try {
+      namespace.batches().swap(pairs);
+    } catch (ErrorCodeException e) {
+      throw e.errorCode() == ErrorCode.ESTALE
+          ? new ErrorCodeException(ErrorCode.ESTALE, "another program has removed a directory")
+          : e;
+    } finally {
+      TreeSupport kernel = mount.vfs().trees();
+      pairs.forEach(
+          pair -> kernel.invalidateKernelEntry(new InodeId(pair.getParent()), pair.getName()));
+      pairs.stream()
+          .map(pair -> new InodeId(pair.getParent()))
+          .distinct()
+          .forEach(kernel::invalidateKernelAttributes);
+    }
+    job.count(RestoreCounts.APPLIED, pairs.size());
+  }
+
+  /**
+   * Finds the replaced entries that a snapshot lacks, or has in another state.
+   *
+   * @param unsaved receives the path in the tree and the path in the staging directory, from
+   *     several threads
+   */
+  void findUnsaved(TreeJobContext job, InodeId snapshot, BiConsumer<ByteString, ByteString> unsaved)
+      throws IOException {
+    TaskGroup tasks = job.newGroup();
+    for (DirectoryChanges directory : directories) {
+      CloneDirectory live = new CloneDirectory(directory.id(), directory.path(), false);
+      CloneDirectory staged =
+          new CloneDirectory(counterpart(directory), counterpartName(directory), false);
+      TreeDiff.Visitor visitor =
+          new TreeDiff.Visitor() {
+            @Override
+            public boolean ignoresRemoved() {
+              return true;
+            }
+
+            @Override
+            public void visit(TreeDiff.PathPair pair) {
+              if (pair.parent() != null && pair.change() != PathChange.Kind.UNCHANGED) {
+                unsaved.accept(live.pathOf(pair.path()), staged.pathOf(pair.path()));
+              }
+            }
+          };
+      tasks.run(
+          () ->
+              new TreeDiff(mount, job, visitor)
+                  .run(resolve(snapshot, directory.path()), staged.id()));
+    }
+    tasks.join();
+  }
+
+  private InodeId resolve(InodeId top, ByteString path) throws ErrorCodeException {
+    InodeId found = top;
+    for (int begin = 0, end = 0; begin < path.size(); end++) {
+      if (end == path.size() || path.byteAt(end) == '/') {
+        found = namespace.fetchChild(found, path.substring(begin, end));
+        begin = end + 1;
+      }
+    }
+    return found;
   }
 }

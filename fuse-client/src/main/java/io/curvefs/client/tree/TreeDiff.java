@@ -75,6 +75,16 @@ final class TreeDiff {
 
     /** Receives a live entry for which {@link SnapshotLayout#isExcluded} holds. */
     default void excluded(PathPair pair) throws IOException {}
+
+    /** Whether to leave out the names that only the snapshot has. */
+    default boolean ignoresRemoved() {
+      return false;
+    }
+
+    /** Returns other attributes of a saved inode that also count as unchanged. */
+    default Inode alternative(Inode saved, Inode current) {
+      return saved;
+    }
   }
 
   private record ListedName(ByteString name, @Nullable InodeId saved, @Nullable InodeId current) {}
@@ -116,8 +126,9 @@ final class TreeDiff {
       return;
     }
     TaskGroup pages = job.newGroup();
-    while (saved.peek() != null || current.peek() != null) {
+    while (current.peek() != null || (!visitor.ignoresRemoved() && saved.peek() != null)) {
       List<ListedName> page = merge(saved, current);
+      page.removeIf(listed -> listed.current == null && visitor.ignoresRemoved());
       pages.run(() -> comparePage(directory, page, depth));
     }
     pages.join();
@@ -208,7 +219,7 @@ final class TreeDiff {
     } else if (saved.getInode().getType() != current.getInode().getType()) {
       change = PathChange.Kind.MODIFIED;
     } else {
-      change = comparison.compare(saved, current);
+      change = comparison.compare(saved, current, visitor::alternative);
     }
     return new PathPair(parent, name, saved, current, change);
   }

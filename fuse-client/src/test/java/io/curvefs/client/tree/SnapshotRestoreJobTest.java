@@ -11,18 +11,22 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Rename;
 import io.curvefs.proto.RollBackTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SnapshotTree;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.function.Predicate;
@@ -149,10 +153,14 @@ class SnapshotRestoreJobTest {
   }
 
   private static TreeJob rollback(InodeId snapshot) {
+    return rollback(snapshot, "saved");
+  }
+
+  private static TreeJob rollback(InodeId snapshot, String saveAs) {
     return new RollbackJob(
         services(mount),
         snapshot,
-        RollBackTree.newBuilder().setSource(name("tree")).setSaveAs(name("saved")).build());
+        RollBackTree.newBuilder().setSource(name("tree")).setSaveAs(name(saveAs)).build());
   }
 
   private static boolean isCreate(MessageLite request) {
@@ -273,5 +281,82 @@ class SnapshotRestoreJobTest {
             () ->
                 context().run(job -> new TreeDiff(services(mount), job, plan).run(snapshot, tree)))
         .hasMessageContaining("restore to a new directory");
+  }
+
+  @Test
+  void entries_written_after_the_automatic_snapshot_are_kept() throws Exception {
+    InodeId snapshot = snapshotAndChange();
+    InodeId added = directory(tree, "added");
+    InodeId file = other.namespace.fetchChild(tree, name("new0"));
+    List<TreeJobContext> jobs = new ArrayList<>();
+    disturb(
+        rollback(snapshot),
+        request -> request instanceof MutateRequest change && change.hasSwapEntries(),
+        job -> {
+          jobs.add(job);
+          other.namespace.setAttributes(
+              SetAttributes.newBuilder().setInode(file.value()).setLength(7));
+          directory(added, "late");
+          fill("old", 1);
+          other.namespace.mutator().unlink(tree, name("new1"));
+        });
+    assertThat(diff(snapshot, tree)).isEmpty();
+    assertThat(jobs.get(0).status().getSkippedList())
+        .extracting(problem -> problem.getPath().toStringUtf8())
+        .containsExactlyInAnyOrder("new0", "added/late", "old0");
+
+    context().run(rollback(snapshot, "again"));
+    InodeId replaced = other.namespace.fetchChild(snapshots(), name("saved.replaced"));
+    assertThat(names(other.namespace.fetchChild(replaced, name("" + tree.value()))))
+        .containsExactly("added", "new0", "old0");
+    assertThat(other.namespace.freshAttributes(file).length()).isEqualTo(7);
+    assertThat(names(added)).containsExactly("late");
+  }
+
+  @Test
+  void a_small_rollback_is_one_transaction_and_a_large_one_is_batched() throws IOException {
+    List<InodeId> subdirectories = List.of(directory(tree, "a"), directory(tree, "b"));
+    InodeId snapshot = snapshotAndChange();
+    for (InodeId subdirectory : subdirectories) {
+      directory(subdirectory, "new");
+    }
+    double before = mount.requests("SWAP_ENTRIES");
+    context().run(rollback(snapshot, "small"));
+    assertThat(mount.requests("SWAP_ENTRIES") - before).isOne();
+    assertThat(other.namespace.fetchChild(tree, name("old0")).partition())
+        .isEqualTo(tree.partition());
+
+    fill("more", 1000);
+    context().run(rollback(snapshot, "large"));
+    assertThat(mount.requests("SWAP_ENTRIES") - before).isEqualTo(1 + 8);
+    assertThat(diff(snapshot, tree)).isEmpty();
+    assertThat(names(snapshots())).containsExactly("large", "small", "v1");
+  }
+
+  private static Rename pair(InodeId one, String name, InodeId another) {
+    return Rename.newBuilder()
+        .setParent(one.value())
+        .setName(name(name))
+        .setNewParent(another.value())
+        .setNewName(name(name))
+        .build();
+  }
+
+  @Test
+  void a_swap_rejects_cycles_repeated_names_and_snapshots() throws IOException {
+    InodeId a = directory(tree, "a");
+    InodeId b = directory(tree, "b");
+    InodeId snapshot = snapshotAndChange();
+    Map.of(
+            pair(tree, "b", a), ErrorCode.EINVAL,
+            pair(tree, "a", parent), ErrorCode.BAD_REQUEST,
+            pair(tree, "old0", snapshot), ErrorCode.EROFS)
+        .forEach(
+            (second, error) ->
+                assertThatThrownBy(
+                        () -> mount.namespace.batches().swap(List.of(pair(tree, "a", b), second)))
+                    .isInstanceOfSatisfying(
+                        ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(error)));
+    assertThat(diff(snapshot, tree)).isEqualTo(CHANGES);
   }
 }

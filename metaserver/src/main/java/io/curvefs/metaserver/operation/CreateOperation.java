@@ -39,7 +39,7 @@ final class CreateOperation {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     boolean directory = create.getType() == FileType.DIRECTORY;
-    int partition = directory ? context.choosePartition() : parentId.partition();
+    int partition = directory ? directoryPartition(create, context) : parentId.partition();
     long id = context.newInode(partition);
     Inode inode = inode(create, parent, id, context);
     return MutationPlan.builder()
@@ -125,5 +125,12 @@ final class CreateOperation {
     if (inode.getType() == FileType.DIRECTORY) {
       inode.getExtrasBuilder().setDefaultAcl(acl.bytes());
     }
+  }
+
+  private static int directoryPartition(Create create, MutationPlanningContext context)
+      throws ErrorCodeException {
+    return create.getNear() == 0
+        ? context.choosePartition()
+        : OperationChecks.id(create.getNear()).partition();
   }
 }

@@ -11,6 +11,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Rename;
 import io.curvefs.proto.ReplaceDentry;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -107,7 +108,7 @@ final class RenameOperation {
     if (!context.holdsRenameLock()) {
       return false;
     }
-    checkNotBelow(context, OperationChecks.id(moved.getChild()), to);
+    checkNotBelow(context, Set.of(OperationChecks.id(moved.getChild())), to);
     return true;
   }
 
@@ -116,7 +117,7 @@ final class RenameOperation {
    *
    * @param target the existing entry with that name, or null if none
    */
-  private static void put(
+  static void put(
       MutationPlan.Builder plan,
       Inode directory,
       ByteString name,
@@ -145,7 +146,7 @@ final class RenameOperation {
    * in a form that older metaservers understand. That effect is skipped for a directory that moves
    * under a quota, because it would trigger a recount.
    */
-  private static void move(MutationPlan.Builder plan, Dentry moved, Inode from, Inode to) {
+  static void move(MutationPlan.Builder plan, Dentry moved, Inode from, Inode to) {
     InodeId child = new InodeId(moved.getChild());
     boolean isDirectory = moved.getType() == FileType.DIRECTORY;
     boolean getsTrees = to.getExtras().getTreesCount() > 0;
@@ -183,12 +184,11 @@ final class RenameOperation {
     }
   }
 
-  private static void checkNotBelow(
-      MutationPlanningContext context, InodeId moved, InodeId newParent)
+  static void checkNotBelow(MutationPlanningContext context, Set<InodeId> moved, InodeId newParent)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId at = newParent;
     for (int depth = 0; !at.equals(InodeId.ROOT); depth++) {
-      if (at.equals(moved)) {
+      if (moved.contains(at)) {
         throw new ErrorCodeException(ErrorCode.EINVAL);
       }
       if (depth == DEPTH_MAX) {
