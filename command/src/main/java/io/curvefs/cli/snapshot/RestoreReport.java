@@ -93,6 +93,11 @@ final class RestoreReport implements TreeJobRunner.Listener {
   }
 
   @Override
+  public void waiting(String message) {
+    progress.show(message);
+  }
+
+  @Override
   public void skipped(TreeProblem problem) {
     warn(TreeJobRunner.describe(tree, problem));
   }

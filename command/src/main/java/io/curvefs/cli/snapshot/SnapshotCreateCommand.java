@@ -92,9 +92,15 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
         long restarts = count(SnapshotCounts.RESTARTS);
         counts = latest;
         if (count(SnapshotCounts.RESTARTS) > restarts) {
-          warn("a metaserver was lost or the directory was replaced; starting again");
+          warn(
+              "a metaserver was lost, a replica was moved or the directory was replaced; starting again");
         }
         progress.show(progressText());
+      }
+
+      @Override
+      public void waiting(String message) {
+        progress.show(message);
       }
 
       @Override
@@ -119,11 +125,8 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
         count(CloneCounts.FILES) + count(CloneCounts.DIRECTORIES) + count(CloneCounts.OTHERS);
     long removed = count(SnapshotDirectory.REMOVED);
     String added =
-        entries == 0
-            ? "flushing writes and waiting for a consistent view"
-            : "added %d entries, %s; %d found so far"
-                .formatted(
-                    entries, ByteSize.text(count(CloneCounts.BYTES)), count(CloneCounts.FOUND));
+        "added %d entries, %s; %d found so far"
+            .formatted(entries, ByteSize.text(count(CloneCounts.BYTES)), count(CloneCounts.FOUND));
     return removed == 0 ? added : added + "; removed " + removed;
   }
 
@@ -141,12 +144,6 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
               + count(SnapshotCounts.UNVERSIONED)
               + " files were imported without object versions, and become unreadable if their"
               + " source objects change: copy their data with 'curvefs compact --materialize'");
-    }
-    if (count(SnapshotCounts.UNFLUSHED) > 0) {
-      warn(
-          "warning: the latest writes to "
-              + count(SnapshotCounts.UNFLUSHED)
-              + " files in this mount have failed, and are not in the snapshot: see the mount's log");
     }
     print(FileNameCodec.of(path));
     if (last.hasFailure()) {

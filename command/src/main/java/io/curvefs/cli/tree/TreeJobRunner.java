@@ -29,6 +29,9 @@ public final class TreeJobRunner {
   public interface Listener {
     void progressed(Map<String, Long> counts);
 
+    /** Called in place of {@link #progressed} while a snapshot waits to begin. */
+    default void waiting(String message) {}
+
     void skipped(TreeProblem problem);
 
     /** Called after SIGINT or SIGTERM, when the job has stopped and before the process exits. */
@@ -80,7 +83,11 @@ public final class TreeJobRunner {
     for (long pause = POLL_NANOS_MIN; ; pause = Math.min(POLL_NANOS_MAX, pause + pause / 4)) {
       TreeStatus status = job.poll();
       status.getSkippedList().forEach(listener::skipped);
-      listener.progressed(status.getCountsMap());
+      if (status.getDone() || status.getWaiting().isEmpty()) {
+        listener.progressed(status.getCountsMap());
+      } else {
+        listener.waiting("waiting: " + status.getWaiting());
+      }
       if (status.getDone()) {
         return status;
       }

@@ -3,7 +3,7 @@ package io.curvefs.client.file;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
-import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** Provides access to the data of all files of a mount. Thread-safe. */
@@ -29,9 +29,9 @@ public interface FileIoProvider extends AutoCloseable {
   /**
    * Flushes every file.
    *
-   * @return one line for each file that could not be written
+   * @return the error message of each file that could not be written
    */
-  List<String> flushAll();
+  Map<InodeId, String> flushAll();
 
   /**
    * Waits until all data closed or flushed on this mount is visible to other mounts. Usually it

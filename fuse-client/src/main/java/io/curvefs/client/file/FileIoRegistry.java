@@ -8,8 +8,8 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
@@ -124,32 +124,32 @@ public final class FileIoRegistry<F extends FileIo> {
    * See {@link FileIoProvider#flushAll}. Flushes in parallel, because each file may wait for an
    * unresponsive metaserver.
    */
-  public List<String> flushAll() {
+  public Map<InodeId, String> flushAll() {
     List<F> all = all();
     if (all.isEmpty()) {
-      return List.of();
+      return Map.of();
     }
     ExecutorService threads =
         Executors.newFixedThreadPool(
             Math.min(all.size(), FLUSH_THREADS), new DefaultThreadFactory("flush-all", true));
     try {
-      List<CompletableFuture<Optional<String>>> flushes =
-          all.stream()
-              .map(file -> CompletableFuture.supplyAsync(() -> flush(file), threads))
-              .toList();
-      return flushes.stream().map(CompletableFuture::join).flatMap(Optional::stream).toList();
+      Map<InodeId, String> failures = new ConcurrentHashMap<>();
+      CompletableFuture.allOf(
+              all.stream()
+                  .map(file -> CompletableFuture.runAsync(() -> flush(file, failures), threads))
+                  .toArray(CompletableFuture<?>[]::new))
+          .join();
+      return failures;
     } finally {
       threads.shutdown();
     }
   }
 
-  /** Flushes a file, and returns the error message if that fails. */
-  private static Optional<String> flush(FileIo file) {
+  private static void flush(FileIo file, Map<InodeId, String> failures) {
     try {
       file.flush();
-      return Optional.empty();
     } catch (IOException e) {
-      return Optional.of(String.valueOf(e.getMessage()));
+      failures.put(file.inode(), String.valueOf(e.getMessage()));
     }
   }
 }

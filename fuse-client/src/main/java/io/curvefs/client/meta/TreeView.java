@@ -42,6 +42,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -56,6 +57,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(TreeView.class);
   private static final Duration OPEN_TIMEOUT = Duration.ofHours(1);
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(8);
   private static final Duration UNREACHABLE_TIMEOUT = Duration.ofSeconds(5);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
   private static final int RENEW_SECONDS = 10;
@@ -103,8 +105,12 @@ public final class TreeView implements TreeReader, AutoCloseable {
             this::renew, RENEW_SECONDS, RENEW_SECONDS, TimeUnit.SECONDS);
   }
 
-  /** Opens a view, waiting for its turn if many are requested. Needs write access. */
-  public static TreeView open(MetaClient meta, Cancellation cancellation)
+  /**
+   * Opens a view, waiting for its turn and for the end of an outage. Needs write access.
+   *
+   * @param onWait receives each new reason for waiting
+   */
+  public static TreeView open(MetaClient meta, Cancellation cancellation, Consumer<String> onWait)
       throws ErrorCodeException {
     Connection connection = meta.views();
     long nonce = new SecureRandom().nextLong();
@@ -112,14 +118,14 @@ public final class TreeView implements TreeReader, AutoCloseable {
     String reason = "";
     try {
       for (int attempt = 0; !deadline.hasPassed(); attempt++) {
-        ViewReply reply =
-            RpcFutures.await(connection.coordinate(request(nonce).setOpen(true), REQUEST_TIMEOUT));
+        ViewReply reply = poll(connection, nonce);
         if (reply.getWaiting().isEmpty()) {
           return new TreeView(connection, cancellation, nonce, reply);
         }
         if (!reason.equals(reply.getWaiting())) {
           reason = reply.getWaiting();
           log.info("a snapshot is waiting: {}", reason);
+          onWait.accept(reason);
         }
         backOff(attempt, cancellation);
       }
@@ -132,6 +138,19 @@ public final class TreeView implements TreeReader, AutoCloseable {
       }
       connection.coordinate(request(nonce).setClose(0), CLOSE_TIMEOUT);
       throw e;
+    }
+  }
+
+  private static ViewReply poll(Connection connection, long nonce) throws ErrorCodeException {
+    try {
+      return RpcFutures.await(connection.coordinate(request(nonce).setOpen(true), POLL_TIMEOUT));
+    } catch (ErrorCodeException e) {
+      if (!RpcErrors.isTransient(e)) {
+        throw e;
+      }
+      return ViewReply.newBuilder()
+          .setWaiting("the coordinator is unavailable; see 'curvefs cluster'")
+          .build();
     }
   }
 
@@ -263,15 +282,15 @@ public final class TreeView implements TreeReader, AutoCloseable {
   }
 
   private void renew() {
-    renewHold();
+    renewHold(REQUEST_TIMEOUT);
     groups
         .values()
         .forEach(group -> send(group, ViewRead.newBuilder().setRenew(true), REQUEST_TIMEOUT));
   }
 
-  private CompletableFuture<?> renewHold() {
+  private CompletableFuture<?> renewHold(Duration timeout) {
     return connection
-        .coordinate(request(nonce).setRenew(view.getHold()), REQUEST_TIMEOUT)
+        .coordinate(request(nonce).setRenew(view.getHold()), timeout)
         .exceptionallyCompose(
             failure -> {
               if (!RpcErrors.hasCode(failure, ErrorCode.CHANGED)) {
@@ -289,7 +308,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
 
   /** Confirms that the hold has never lapsed. Call once the copies refer to all their objects. */
   public void finish() throws ErrorCodeException {
-    RpcFutures.await(renewHold());
+    RpcFutures.await(renewHold(connection.reads.operationTimeout()));
   }
 
   /** Releases the rows and the hold, which expire by themselves if this fails. */

@@ -327,7 +327,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void flushAll() {
-    for (String why : data.flushAll()) {
+    for (String why : data.flushAll().values()) {
       succession.state().markLostData();
       log.error("dirty data was lost in the final flush: {}", why);
     }

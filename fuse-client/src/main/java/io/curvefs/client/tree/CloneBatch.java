@@ -125,8 +125,10 @@ final class CloneBatch {
   private List<PlannedCopy> plan(List<BatchEntry> pending) throws IOException {
     List<InodeId> ids = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
-      if (mode.isLive()) {
-        mode.trees().drain(entry.source); // only committed data can be shared
+      try {
+        mode.requireFlushed(entry.source); // only committed data can be shared
+      } catch (ErrorCodeException e) {
+        throw new TreeJobException(directory.pathOf(entry.name), e);
       }
       ids.add(entry.source);
     }

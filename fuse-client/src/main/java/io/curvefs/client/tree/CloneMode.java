@@ -26,6 +26,9 @@ interface CloneMode {
   /** Whether sources can change meanwhile, so that each copy must be verified. */
   boolean isLive();
 
+  /** Ensures that the source includes what this mount has written to a file, or fails. */
+  void requireFlushed(InodeId file) throws IOException;
+
   CloneTemplate template(ByteString name, InodeContents original);
 
   boolean copiesXattr(Inode original, ByteString name);

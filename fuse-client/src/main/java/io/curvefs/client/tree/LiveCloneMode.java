@@ -51,6 +51,11 @@ record LiveCloneMode(TreeServices mount, TreeJobContext job, int defaultGroup)
   }
 
   @Override
+  public void requireFlushed(InodeId file) throws IOException {
+    trees().drain(file);
+  }
+
+  @Override
   public CloneTemplate template(ByteString name, InodeContents original) {
     return CloneTemplate.of(name, original, job.caller(), defaultGroup);
   }

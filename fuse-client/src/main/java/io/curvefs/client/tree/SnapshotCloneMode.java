@@ -26,6 +26,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -41,19 +42,29 @@ import java.util.concurrent.TimeoutException;
  * other.
  *
  * @param snapshots the tree's own snapshot directory, which is left out
+ * @param unflushed the errors of the flush before the view, for files anywhere in the mount
  */
 record SnapshotCloneMode(
     TreeView source,
     NamespaceClient destination,
     TreeSupport trees,
     TreeJobContext job,
-    InodeId snapshots)
+    InodeId snapshots,
+    Map<InodeId, String> unflushed)
     implements CloneMode {
   private static final int OWNER_ONLY = 0700;
 
   @Override
   public boolean isLive() {
     return false;
+  }
+
+  @Override
+  public void requireFlushed(InodeId file) throws ErrorCodeException {
+    String failure = unflushed.get(file);
+    if (failure != null) {
+      throw new ErrorCodeException(ErrorCode.EIO, "cannot flush its latest writes: " + failure);
+    }
   }
 
   @Override

@@ -13,8 +13,5 @@ public final class SnapshotCounts {
   /** Files with imported data that is not pinned to a version of its object. */
   public static final String UNVERSIONED = "unversioned";
 
-  /** Files anywhere in the mount whose latest writes could not be committed. */
-  public static final String UNFLUSHED = "unflushed";
-
   private SnapshotCounts() {}
 }

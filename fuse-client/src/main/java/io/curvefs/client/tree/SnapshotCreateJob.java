@@ -18,6 +18,7 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -69,7 +70,7 @@ public final class SnapshotCreateJob implements TreeJob {
             ErrorCode.EAGAIN,
             "gave up after "
                 + ATTEMPTS_MAX
-                + " attempts, because metaservers were lost or the directory was replaced:"
+                + " attempts, because metaservers were lost, replicas were moved or the directory was replaced:"
                 + " check 'curvefs cluster', and try again");
       }
       job.count(SnapshotCounts.RESTARTS, 1);
@@ -141,8 +142,11 @@ public final class SnapshotCreateJob implements TreeJob {
   private SnapshotInfo build(
       TreeJobContext job, TreeJobContext step, InodeId tree, StagingName staging)
       throws IOException {
-    step.count(SnapshotCounts.UNFLUSHED, trees.drainAll());
-    try (TreeView view = TreeView.open(namespace.meta(), step::checkCancelled)) {
+    step.setWaiting("this mount is flushing its writes");
+    Map<InodeId, String> unflushed = trees.drainAll();
+    step.checkCancelled();
+    try (TreeView view = TreeView.open(namespace.meta(), step::checkCancelled, step::setWaiting)) {
+      step.setWaiting("");
       List<InodeContents> found = view.contents(List.of(tree), true);
       // Otherwise the view may show a tree that was already moved aside and partly removed.
       if (!resolve(job).equals(tree)) {
@@ -154,7 +158,8 @@ public final class SnapshotCreateJob implements TreeJob {
       step.count(SnapshotCounts.PAUSE_MILLIS, view.pause().toMillis());
       step.count(CloneCounts.FOUND, 1);
       CloneMode mode =
-          new SnapshotCloneMode(view, namespace.forSnapshotJob(), trees, step, ownSnapshots(step));
+          new SnapshotCloneMode(
+              view, namespace.forSnapshotJob(), trees, step, ownSnapshots(step), unflushed);
       InodeId top = mode.makeDirectory(step.directory(), staging.name(), found.get(0).getInode());
       new TreeClone(mode, step, top, Set.of())
           .fill(found.get(0), new CloneDirectory(top, ByteString.EMPTY, false), 0);

@@ -57,6 +57,9 @@ public final class TreeJobContext {
   private volatile boolean cancelled;
   private volatile boolean done;
 
+  /** Shared by a job and its steps. */
+  private volatile AtomicReference<String> waiting = new AtomicReference<>("");
+
   /** Set for a {@link #step}: adds to the counters of the whole job. */
   private volatile @Nullable ObjLongConsumer<String> outerCounts;
 
@@ -128,6 +131,7 @@ public final class TreeJobContext {
 
   private TreeJobContext asStep(String countPrefix, TreeJobContext step) {
     step.outerCounts = (name, delta) -> count(countPrefix.concat(name), delta);
+    step.waiting = waiting;
     return step;
   }
 
@@ -157,6 +161,11 @@ public final class TreeJobContext {
 
   public TaskGroup newGroup() {
     return new TaskGroup(this, threads, spareWorkers);
+  }
+
+  /** Tells the command why the job is waiting; an empty reason ends the wait. */
+  void setWaiting(String reason) {
+    waiting.set(reason);
   }
 
   /** Adds to a counter that the command displays. */
@@ -253,7 +262,7 @@ public final class TreeJobContext {
   /** Returns the progress, and the skipped entries that no earlier call has returned. */
   public TreeStatus status() {
     boolean ended = done;
-    TreeStatus.Builder status = TreeStatus.newBuilder();
+    TreeStatus.Builder status = TreeStatus.newBuilder().setWaiting(waiting.get());
     counts.forEach((name, count) -> status.putCounts(name, count.sum()));
     for (int bytes = 0; bytes < STATUS_BYTES; ) {
       TreeProblem next = unreported.poll();

@@ -456,8 +456,8 @@ final class OpenFiles {
   }
 
   /** See {@link TreeSupport#drainAll}. */
-  int drainAll() throws IOException {
-    int failed = data.flushAll().size();
+  Map<InodeId, String> drainAll() throws IOException {
+    Map<InodeId, String> failed = data.flushAll();
     data.awaitVisible();
     return failed;
   }

@@ -14,6 +14,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -106,9 +107,9 @@ public final class TreeSupport {
   /**
    * Blocks until all data written to this mount so far is committed.
    *
-   * @return the number of files that could not be written
+   * @return the error message of each file that could not be written
    */
-  public int drainAll() throws IOException {
+  public Map<InodeId, String> drainAll() throws IOException {
     return files.drainAll();
   }
 

@@ -55,14 +55,14 @@ final class VfsHandover implements HandoverParticipant {
 
   @Override
   public void flushAhead() {
-    failures = data.flushAll();
+    failures = List.copyOf(data.flushAll().values());
   }
 
   @Override
   public void prepare() throws IOException {
     // After a failure, another attempt would only keep all programs waiting for its timeout.
     if (failures.isEmpty() && files.hasUndurable()) {
-      failures = data.flushAll();
+      failures = List.copyOf(data.flushAll().values());
     }
     if (!failures.isEmpty()) {
       throw new IOException("cannot flush dirty data: " + failures.get(0));

@@ -38,6 +38,6 @@ class FileIoRegistryTest {
     for (int i = 0; i < FILES; i++) {
       contents.open(new InodeId(100 + i));
     }
-    assertThat(contents.flushAll()).hasSize(FILES).contains("inode 100", "inode 139");
+    assertThat(contents.flushAll().values()).hasSize(FILES).contains("inode 100", "inode 139");
   }
 }

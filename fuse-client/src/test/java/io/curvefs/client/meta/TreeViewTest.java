@@ -92,7 +92,7 @@ class TreeViewTest {
   }
 
   private TreeView open() throws IOException {
-    return TreeView.open(mount.meta, () -> {});
+    return TreeView.open(mount.meta, () -> {}, reason -> {});
   }
 
   private InodeId make(InodeId parent, String name, FileType type) throws IOException {

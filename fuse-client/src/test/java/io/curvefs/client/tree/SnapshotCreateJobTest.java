@@ -27,6 +27,7 @@ import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScannedChunk;
@@ -337,6 +338,51 @@ class SnapshotCreateJobTest {
         .hasRootCauseMessage(ErrorCode.EINTR.text());
 
     assertThat(list("src.snapshots")).isEmpty();
+  }
+
+  @Test
+  void a_failed_flush_fails_the_snapshot_only_if_the_file_is_in_the_tree() throws IOException {
+    InodeId file = make(InodeId.ROOT, "f", FileType.REGULAR, 0644);
+    s3.beforeRequest(
+        request -> {
+          throw new S3ErrorResponse(403, "AccessDenied", "Access Denied");
+        });
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.vfs.writes().write(handle, 0, UTF_8.encode(TOO_LARGE_FOR_INLINE));
+    snapshot(context(USER), "outside", 0);
+
+    other.vfs.entries().rename(InodeId.ROOT, name("f"), source, name("f"));
+    assertThatThrownBy(() -> snapshot(context(USER), "inside", 1))
+        .hasMessageContaining("cannot flush")
+        .isInstanceOfSatisfying(
+            TreeJobException.class, e -> assertThat(e.problem().getPath()).isEqualTo(name("f")));
+    assertThat(list("src.snapshots")).containsExactly("outside");
+
+    s3.beforeRequest(request -> {});
+    snapshot(context(USER), "inside", 0);
+    mount.vfs.handles().release(handle);
+    assertThat(read("src.snapshots/inside/f", 0)).isEqualTo(TOO_LARGE_FOR_INLINE);
+  }
+
+  @Test
+  void a_job_reports_why_it_waits_for_a_view() throws Exception {
+    CoordinateRequest.Builder hold = CoordinateRequest.newBuilder();
+    hold.getChangeHoldsBuilder().setFileSystem(other.meta.fileSystem().getId());
+    for (int i = 1; i <= 16; i++) {
+      hold.getChangeHoldsBuilder().getPlaceBuilder().setKind(ObjectHold.Kind.SNAPSHOT).setNonce(i);
+      cluster.coordinate(hold);
+    }
+    TreeJobContext job = context(USER);
+    FutureTask<TreeStatus> task = new FutureTask<>(() -> snapshot(job, "v", 0));
+    new Thread(task).start();
+    while (!job.status().getWaiting().equals("other snapshots are in progress")) {
+      assertThat(task).isNotDone();
+      Thread.sleep(10);
+    }
+
+    cancelFirstHold();
+    assertThat(task.get().getWaiting()).isEmpty();
+    assertThat(list("src.snapshots")).containsExactly("v");
   }
 
   @Test

@@ -45,7 +45,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -157,7 +156,7 @@ public final class MetadataSnapshot implements AutoCloseable {
         snapshot.close();
         // WRONG_STATE: a leader has changed, or the pause has reached its limit
         if (attempt == ATTEMPTS_MAX
-            || !(isTransient(e) || RpcErrors.hasCode(e, ErrorCode.WRONG_STATE))) {
+            || !(RpcErrors.isTransient(e) || RpcErrors.hasCode(e, ErrorCode.WRONG_STATE))) {
           throw e;
         }
       }
@@ -411,7 +410,7 @@ public final class MetadataSnapshot implements AutoCloseable {
       try {
         return await(send(part, request, READ_TIMEOUT));
       } catch (ErrorCodeException e) {
-        if (!isTransient(e) || attempt == READ_ATTEMPTS_MAX) {
+        if (!RpcErrors.isTransient(e) || attempt == READ_ATTEMPTS_MAX) {
           throw new IOException(
               "reading group " + part.group + " failed; run the command again: " + e.getMessage(),
               e);
@@ -419,11 +418,6 @@ public final class MetadataSnapshot implements AutoCloseable {
         backOff(attempt);
       }
     }
-  }
-
-  private static boolean isTransient(Throwable failure) {
-    return Stream.of(ErrorCode.BUSY, ErrorCode.TIMED_OUT, ErrorCode.UNREACHABLE)
-        .anyMatch(code -> RpcErrors.hasCode(failure, code));
   }
 
   private static void backOff(int attempt) throws ErrorCodeException {

@@ -108,7 +108,7 @@ public final class ViewService {
         }
         yield view.thenApply(open -> CoordinateReply.newBuilder().setView(open.reply).build())
             .completeOnTimeout(
-                waiting("a Raft group is slow or has no leader"),
+                waiting("a Raft group is slow or has no leader; see 'curvefs cluster'"),
                 POLL_MILLIS,
                 TimeUnit.MILLISECONDS);
       }
@@ -176,20 +176,25 @@ public final class ViewService {
 
   private OpenView freeze(LeaderTerm term, int fileSystem, long hold) {
     MetadataSnapshot snapshot = null;
+    Duration pause = FAILED_PAUSE;
     try {
       snapshot = freezer.freeze();
+      pause = snapshot.writePause();
       return new OpenView(snapshot, snapshot.openToMounts(fileSystem).setHold(hold).build());
     } catch (IOException e) {
       if (snapshot != null) {
         snapshot.close();
       }
       holds.cancel(term, fileSystem, hold);
+      ErrorCode code = snapshot == null ? ErrorCode.EAGAIN : ErrorCode.VIEW_LOST;
+      if (RpcErrors.isTransient(
+          e)) { // the next attempt pauses nothing until all groups have leaders
+        code = ErrorCode.BUSY;
+        pause = Duration.ZERO;
+      }
       throw new CompletionException(
-          new ErrorCodeException(
-              snapshot == null ? ErrorCode.EAGAIN : ErrorCode.VIEW_LOST,
-              "cannot take a consistent view: " + e.getMessage()));
+          new ErrorCodeException(code, "cannot take a consistent view: " + e.getMessage()));
     } finally {
-      Duration pause = snapshot == null ? FAILED_PAUSE : snapshot.writePause();
       nextPauseAt = nanoTime.getAsLong() + REST_FACTOR * pause.toNanos();
     }
   }

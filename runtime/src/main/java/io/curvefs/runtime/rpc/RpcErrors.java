@@ -120,4 +120,11 @@ public final class RpcErrors {
     }
     return cause;
   }
+
+  /** Whether the server was busy or did not respond, so that a later attempt may succeed. */
+  public static boolean isTransient(Throwable failure) {
+    return hasCode(failure, ErrorCode.BUSY)
+        || hasCode(failure, ErrorCode.TIMED_OUT)
+        || hasCode(failure, ErrorCode.UNREACHABLE);
+  }
 }

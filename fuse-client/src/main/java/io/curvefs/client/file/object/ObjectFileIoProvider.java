@@ -20,7 +20,7 @@ import io.curvefs.slice.SmallWritesStates;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.List;
+import java.util.Map;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -140,7 +140,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   }
 
   @Override
-  public List<String> flushAll() {
+  public Map<InodeId, String> flushAll() {
     return files.flushAll();
   }
 

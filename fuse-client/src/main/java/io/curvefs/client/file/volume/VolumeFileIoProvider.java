@@ -14,7 +14,6 @@ import io.curvefs.runtime.time.WallClock;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -227,7 +226,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   }
 
   @Override
-  public List<String> flushAll() {
+  public Map<InodeId, String> flushAll() {
     return files.flushAll();
   }
 
