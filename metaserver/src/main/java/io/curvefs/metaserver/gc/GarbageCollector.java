@@ -59,6 +59,7 @@ final class GarbageCollector {
   private final HoldReader holds;
 
   private final QueueScanner queues;
+  private final SnapshotGarbageBound snapshots = new SnapshotGarbageBound();
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, HoldReader holds) {
     this(stores, shared, holds, new QueueScanner());
@@ -123,13 +124,13 @@ final class GarbageCollector {
       return false;
     }
     // a snapshot takes objects from its view, which their file may have dropped as unshared
-    boolean allShared = held.getHolds().getHadSnapshot();
+    long sharedUpTo = snapshots.logIndex(group, leadership, fileSystem.getId(), held.getHolds());
     List<GarbageBatch> steps = new ArrayList<>();
     int taken = 0;
     for (int budget = OBJECTS_PER_ROUND; budget > 0 && taken < garbage.size(); taken++) {
       Row row = garbage.get(taken);
       if (isCollectable(group, leadership, row)) {
-        GarbageBatch step = step(group, row, budget, allShared);
+        GarbageBatch step = step(group, row, budget, sharedUpTo);
         budget -= step.cost;
         steps.add(step);
       }
@@ -137,7 +138,7 @@ final class GarbageCollector {
     InlineUploadQueue uploads =
         steps.isEmpty() ? null : leadership.uploads().current(fileSystem.getId());
     if (uploads != null) {
-      steps.removeIf(step -> !cancelUploads(uploads, step, allShared));
+      steps.removeIf(step -> !cancelUploads(uploads, step, held.getHolds().getHadSnapshot()));
     }
     if (!excludeReferenced(fileSystem, steps, held.getHolds())) {
       steps.removeIf(GarbageBatch::areShared);
@@ -374,14 +375,13 @@ final class GarbageCollector {
   /**
    * Builds the step for a garbage row. It takes chunks of a deleted file until the budget is spent.
    */
-  private static GarbageBatch step(
-      MetadataRaftGroup group, Row row, int budget, boolean allShared) {
+  private static GarbageBatch step(MetadataRaftGroup group, Row row, int budget, long sharedUpTo) {
     Garbage left = row.parse(Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
     ReferencedObjectSet objects = new ReferencedObjectSet();
     left.getSlicesList().forEach(objects::add);
-    boolean areShared = allShared || left.getShared();
+    boolean areShared = RowKeys.garbageNumberOf(row.key()) <= sharedUpTo || left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     int cost = objects.size();
     boolean last = !left.getWholeInode();
