@@ -25,6 +25,8 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.ToIntFunction;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Paged scans of a file system's rows in one group, used to compare them with a bucket or to find
@@ -212,8 +214,24 @@ public final class PagedRowScanner {
                 .build());
     return ReadReply.newBuilder()
         .addAllSlices(answer.getUsedList())
+        .addAllSlices(queuedOrRetained(get.getSlicesList()))
         .setLastSharing(answer.getLastSharing())
         .build();
+  }
+
+  /**
+   * The 'gc' of earlier versions scans the garbage only before the chunks, and so misses objects
+   * that are dropped in between. GET_SHARED is its last request before it deletes them. Reads only
+   * one page of garbage, which is all of it unless the collector is behind.
+   */
+  private List<Slice> queuedOrRetained(List<Slice> slices) {
+    Set<Long> wanted = slices.stream().map(Slice::getId).collect(Collectors.toSet());
+    ReadReply queued = garbageAndRetained(ScanChunks.getDefaultInstance(), ReadReply.newBuilder());
+    return Stream.concat(
+            queued.getSlicesList().stream().filter(slice -> wanted.contains(slice.getId())),
+            RetainedObjects.find(rows, fileSystem, slices).stream())
+        .distinct()
+        .toList();
   }
 
   private static void requireAtMost(int max, int count, String what) throws ErrorCodeException {
