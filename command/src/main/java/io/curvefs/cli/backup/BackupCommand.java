@@ -1,7 +1,6 @@
 package io.curvefs.cli.backup;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.CompressionFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -10,8 +9,6 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
@@ -44,6 +41,7 @@ import picocli.CommandLine.Parameters;
     })
 public final class BackupCommand extends MetaServerRequestCommand {
   private static final int BUFFER_BYTES = 1 << 20;
+  private static final int FORMAT_WITH_HOLDS = 7;
 
   @Parameters(
       index = "0",
@@ -52,11 +50,12 @@ public final class BackupCommand extends MetaServerRequestCommand {
   private Path file;
 
   @Option(
-      names = "--no-hold",
+      names = "--hold",
       description =
-          "Do not keep the backup's objects when their files are deleted or overwritten."
-              + " Leaves the cluster's format version unchanged.")
-  private boolean noHold;
+          "Keep the backup's objects when their files are deleted or overwritten. This is"
+              + " automatic from format version 7 on. The option raises an older cluster to that"
+              + " version, which rules out a downgrade.")
+  private boolean raiseFormat;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -67,16 +66,13 @@ public final class BackupCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
-      try (AdminClient client = connect();
-          BackupHolds holds = hold(client)) {
-        try (MetadataSnapshot cut = ManualViews.take(client)) {
-          saved = write(cut, holds, whole.partial());
-        }
-        holds.verify();
-        whole.publish();
-        holds.complete();
+      boolean isProtected;
+      try (AdminClient client = connect()) {
+        List<FileSystem> inBuckets = fileSystemsInBuckets(client);
+        isProtected = inBuckets.isEmpty() || mayHold(client);
+        saved = backUp(client, isProtected ? inBuckets : List.of(), whole);
       }
-      printSummary(whole.target(), saved);
+      printSummary(whole.target(), saved, isProtected);
       if (CompressionFormat.ofName(file).isPresent()) {
         System.err.println("curvefs: warning: " + file + " is not compressed, despite its name");
       }
@@ -84,26 +80,39 @@ public final class BackupCommand extends MetaServerRequestCommand {
     }
   }
 
-  private BackupHolds hold(AdminClient client) throws IOException {
+  private static List<FileSystem> fileSystemsInBuckets(AdminClient client) throws IOException {
+    return client.fileSystems("", AdminClient.DEFAULT_TIMEOUT).stream()
+        .map(FileSystemStatus::getFileSystem)
+        .filter(one -> !one.hasVolumeStorage() && UnownedBucketMarker.of(one) == null)
+        .toList();
+  }
+
+  /** Admins back up during an upgrade so that they can go back, which a new format prevents. */
+  private boolean mayHold(AdminClient client) throws IOException {
+    return raiseFormat
+        || client.route("", AdminClient.DEFAULT_TIMEOUT).getFormatVersion() >= FORMAT_WITH_HOLDS;
+  }
+
+  private static BackupSummary backUp(
+      AdminClient client, List<FileSystem> held, AtomicFileReplacement whole) throws IOException {
     BackupHolds.CoordinatorCall coordinator =
-        request -> client.callCoordinator(request, AdminClient.DEFAULT_TIMEOUT);
-    List<FileSystem> held =
-        client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT).stream()
-            .map(FileSystemStatus::getFileSystem)
-            .filter(
-                one -> !noHold && !one.hasVolumeStorage() && UnownedBucketMarker.of(one) == null)
-            .toList();
-    try {
-      return BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, held);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_STATE) {
-        throw e;
+        request -> client.callCoordinatorIfSupported(request, "upgrade them, or omit --hold");
+    try (BackupHolds holds = BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, held)) {
+      BackupSummary saved;
+      try (MetadataSnapshot cut = ManualViews.take(client)) {
+        saved = write(cut, holds, whole.partial());
       }
-      System.err.println(
-          "curvefs: warning: not all metaservers run this version, so the backup cannot"
-              + " restore files that are deleted or overwritten later: upgrade them,"
-              + " or pass --no-hold");
-      return BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, List.of());
+      holds.complete();
+      whole.publish();
+      try {
+        holds.markPublished();
+      } catch (IOException e) { // an error status would mean that FILE is unchanged
+        System.err.println(
+            "curvefs: warning: the backup is complete, but older backups hold their objects"
+                + " until the next one: "
+                + e.getMessage());
+      }
+      return saved;
     }
   }
 
@@ -126,7 +135,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
     }
   }
 
-  private void printSummary(Path target, BackupSummary saved) {
+  private void printSummary(Path target, BackupSummary saved, boolean isProtected) {
     String cluster = saved.header.getClusterUuid();
     if (json) {
       JsonObject described = new JsonObject();
@@ -136,12 +145,18 @@ public final class BackupCommand extends MetaServerRequestCommand {
       described.put("cluster", cluster);
       described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
       described.put("held_millis", saved.heldMillis);
+      described.put("objects_protected", isProtected);
       JsonOutput.print(described);
     } else if (TerminalDetector.isStdoutTerminal()) {
       System.out.printf(
           "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
               + " for %d ms%n",
           target, cluster, saved.rows, ByteSize.text(saved.bytes), saved.heldMillis);
+      if (!isProtected) {
+        System.out.println(
+            "it cannot restore files that are deleted or overwritten later: once all metaservers"
+                + " are upgraded and you will not downgrade, back up with --hold");
+      }
     }
   }
 }

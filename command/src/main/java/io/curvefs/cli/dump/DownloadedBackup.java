@@ -148,6 +148,7 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, DumpFile
       rows.forEach(
           RowKeys.chunks(settings.getId()), row -> hold.observeChunk(recovered.getId(), row));
       hold.complete();
+      hold.markPublished();
     }
   }
 }

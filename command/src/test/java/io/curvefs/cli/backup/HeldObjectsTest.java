@@ -13,21 +13,37 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 
 /** What 'curvefs backup' holds in a running cluster, and how the space returns. */
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class HeldObjectsTest extends InspectionFixture {
   private static final int BYTES = 100_000;
 
   @TempDir Path scratch;
 
   @Test
+  @Order(1) // the other tests raise the cluster's format
+  void a_backup_raises_the_format_only_on_request() throws IOException {
+    backUp();
+    assertThat(reads.reader().latestRouting().getFormatVersion()).isZero();
+    assertThat(isBackupProtected()).isFalse();
+
+    backUp("--hold");
+    assertThat(reads.reader().latestRouting().getFormatVersion()).isEqualTo(7);
+    assertThat(isBackupProtected()).isTrue();
+  }
+
+  @Test
   void a_checkpoint_stays_until_the_next_backup_and_later_data_does_not() throws IOException {
     InodeId file = write(root, "checkpoint", random(1, BLOCK + BYTES));
     List<String> backedUp = keysOf(file);
-    backUp();
+    backUp("--hold");
     overwrite(file, 0, random(2, BYTES));
     removeForGood(root, "checkpoint");
 
@@ -49,7 +65,7 @@ class HeldObjectsTest extends InspectionFixture {
     mountAnew();
     leak(1);
     age();
-    backUp();
+    backUp("--hold");
 
     new LeakedObjectSweep(
             meddled(
@@ -73,9 +89,7 @@ class HeldObjectsTest extends InspectionFixture {
   @Test
   void the_limit_ends_a_hold() throws IOException {
     write(root, "file", random(1, BYTES));
-    backUp("--no-hold");
-    assertThat(info().has("held_until")).isFalse();
-    backUp();
+    backUp("--hold");
     removeForGood(root, "file");
     assertThat(stored()).hasSize(1);
 
@@ -92,6 +106,13 @@ class HeldObjectsTest extends InspectionFixture {
                 .toArray());
     assertThat(result.err()).isEmpty();
     assertThat(result.exit()).isZero();
+  }
+
+  private boolean isBackupProtected() {
+    return curvefs("backup", scratch.resolve("backup"), "--json")
+        .json()
+        .get("objects_protected")
+        .asBoolean();
   }
 
   private JsonNode info() {

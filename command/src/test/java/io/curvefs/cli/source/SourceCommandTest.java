@@ -207,7 +207,7 @@ class SourceCommandTest extends InspectionFixture {
     InodeId file = new InodeId(create(root, entry(source, "e1")).getId());
     ReadReply before = mount.meta.reads().chunks(file, 0, 1);
     Path backup = directory.resolve("night.backup");
-    assertThat(curvefs("backup", "--no-hold", backup).exit()).isZero();
+    assertThat(curvefs("backup", backup).exit()).isZero();
     assertThat(Files.readAllBytes(backup)[11]).as("format version").isEqualTo((byte) 2);
 
     assertThat(run("restore", backup, "--data-dir", directory.resolve("server-1")).exit()).isZero();

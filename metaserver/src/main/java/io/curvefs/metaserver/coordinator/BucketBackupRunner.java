@@ -169,10 +169,10 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
             });
         long bytes = writer.finish();
         ownership.requireNotRevoked();
-        holds.verify();
+        holds.complete();
         requireCurrent();
         writer.publish();
-        holds.complete();
+        holds.markPublished();
         return CompletedBackup.newBuilder()
             .setName(name)
             .setTime(view.header().getTime())

@@ -26,24 +26,32 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Keeps the objects of one backup from being deleted. Call {@link #begin} before taking the view,
- * {@link #observe} with its rows, and {@link #complete} once the backup is durable. Renews its
- * holds in the background. Only {@link #close} may be called concurrently.
+ * {@link #observe} with its rows, {@link #complete} before publishing the backup, and {@link
+ * #markPublished} afterwards. After a crash at any point, the newest published backup then still
+ * has its hold. Renews its holds in the background. Only {@link #close} may be called concurrently.
  */
 public final class BackupHolds implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(BackupHolds.class);
   private static final SecureRandom RANDOM = new SecureRandom();
   private static final int RENEWAL_SECONDS = 10;
 
+  /** Half an hour. A backup that hangs, as on a dead NFS server, then lets its holds expire. */
+  static final int IDLE_RENEWALS_MAX = 180;
+
   private final CoordinatorCall coordinator;
   private final Map<Integer, BackupSliceFilter> filters = new HashMap<>();
 
   /** The ids of the open holds, by file system. */
   private final Map<Integer, Long> open = new ConcurrentHashMap<>();
+
+  private final Map<Integer, Long> completed = new HashMap<>();
+  private final AtomicInteger idleRenewals = new AtomicInteger();
 
   private final ScheduledExecutorService renewals =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("hold-renewal", true));
@@ -94,6 +102,7 @@ public final class BackupHolds implements AutoCloseable {
    * group's {@link RowKeys#appliedIndex} row, in any order, and ignores other rows.
    */
   public void observe(int group, List<BackupRow> rows) {
+    idleRenewals.set(0);
     byte chunks = RowKeys.chunks()[0];
     byte applied = RowKeys.appliedIndex()[0];
     for (BackupRow each : rows) {
@@ -112,6 +121,7 @@ public final class BackupHolds implements AutoCloseable {
 
   /** Notes a chunk row of another cluster's backup, from which the file system was recovered. */
   public void observeChunk(int fileSystem, Row chunk) {
+    idleRenewals.set(0);
     Objects.requireNonNull(filters.get(fileSystem)).observe(0, chunk);
   }
 
@@ -119,32 +129,26 @@ public final class BackupHolds implements AutoCloseable {
     return new Row(row.getKey().toByteArray(), row.getValue().toByteArray());
   }
 
-  /**
-   * Renews the holds now. Call it before the backup replaces an older one.
-   *
-   * @throws ErrorCodeException CHANGED if a hold has expired, so that objects may be missing
-   */
-  public void verify() throws IOException {
-    for (Map.Entry<Integer, Long> hold : open.entrySet()) {
-      call(
-          CoordinateRequest.newBuilder()
-              .setRenewHold(
-                  RenewHold.newBuilder().setFileSystem(hold.getKey()).setId(hold.getValue())));
+  void renew() {
+    if (idleRenewals.incrementAndGet() > IDLE_RENEWALS_MAX) {
+      return;
     }
-  }
-
-  private void renew() {
     try {
-      verify();
+      for (Map.Entry<Integer, Long> hold : open.entrySet()) {
+        call(
+            CoordinateRequest.newBuilder()
+                .setRenewHold(
+                    RenewHold.newBuilder().setFileSystem(hold.getKey()).setId(hold.getValue())));
+      }
     } catch (IOException | RuntimeException e) {
       log.debug("cannot renew the hold of a backup: {}", e.toString());
     }
   }
 
   /**
-   * Resumes garbage collection, except for the backup's objects, and releases older backups.
+   * Resumes garbage collection, except for the backup's objects. The holds need no more renewals.
    *
-   * @throws ErrorCodeException as for {@link #verify}
+   * @throws ErrorCodeException CHANGED if a hold has expired, so that objects may be missing
    */
   public void complete() throws IOException {
     for (Map.Entry<Integer, Long> hold : open.entrySet()) {
@@ -156,7 +160,15 @@ public final class BackupHolds implements AutoCloseable {
               .setComplete(
                   CompleteHold.newBuilder().setId(hold.getValue()).setReferences(references)));
     }
+    completed.putAll(open);
     open.clear();
+  }
+
+  /** Records the backup's time and releases older backups. */
+  public void markPublished() throws IOException {
+    for (Map.Entry<Integer, Long> hold : completed.entrySet()) {
+      change(hold.getKey(), HoldChange.newBuilder().setPublished(hold.getValue()));
+    }
   }
 
   private HoldsReply change(int fileSystem, HoldChange.Builder change) throws IOException {

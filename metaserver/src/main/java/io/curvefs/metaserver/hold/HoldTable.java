@@ -44,6 +44,7 @@ public final class HoldTable {
           return CoordinatorOutcome.Kind.WRONG_STATE;
         }
       }
+      case PUBLISHED -> table.markPublished(change.getPublished(), time);
       case CANCEL ->
           table.removeIf(hold -> !hold.getComplete() && hold.getId() == change.getCancel());
       case RELEASE_UP_TO ->
@@ -66,6 +67,7 @@ public final class HoldTable {
             .setId(table.state.getGeneration())
             .setReferences(references)
             .build());
+    table.markPublished(table.state.getGeneration(), taken);
     rows.put(RowKeys.fileSystem(fileSystem.getId()), fileSystem.toBuilder().setHolds(table.state));
   }
 
@@ -87,20 +89,30 @@ public final class HoldTable {
   }
 
   private boolean complete(CompleteHold complete) {
-    int at =
-        state.getHoldsList().stream().map(ObjectHold::getId).toList().indexOf(complete.getId());
+    int at = indexOf(complete.getId());
     if (at < 0) {
       return false;
     }
-    ObjectHold done = state.getHolds(at).toBuilder().setComplete(true).build();
-    state
-        .setHolds(at, done)
-        .setLastBackupMillis(Math.max(state.getLastBackupMillis(), done.getPlacedMillis()));
+    state.setHolds(at, state.getHolds(at).toBuilder().setComplete(true));
     rows.put(
-        HoldKeys.backupReferences(fileSystem, done.getId()),
+        HoldKeys.backupReferences(fileSystem, complete.getId()),
         complete.getReferences().toByteArray());
-    removeIf(hold -> state.getHoldsList().stream().anyMatch(other -> replaces(other, hold)));
     return true;
+  }
+
+  /** The backup counts even if a short limit has already ended its hold. */
+  private void markPublished(long id, WallClock time) {
+    int at = indexOf(id);
+    long begun = at < 0 ? time.millis() : state.getHolds(at).getPlacedMillis();
+    state.setLastBackupMillis(Math.max(state.getLastBackupMillis(), begun));
+    if (at >= 0) {
+      ObjectHold published = state.getHolds(at);
+      removeIf(hold -> replaces(published, hold));
+    }
+  }
+
+  private int indexOf(long id) {
+    return state.getHoldsList().stream().map(ObjectHold::getId).toList().indexOf(id);
   }
 
   /** A manual backup does not replace an automatic one, which recovery from the bucket needs. */

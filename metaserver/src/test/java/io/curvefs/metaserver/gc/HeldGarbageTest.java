@@ -26,6 +26,8 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ForgetGarbage;
+import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.GetShared;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.Inode;
@@ -36,9 +38,11 @@ import io.curvefs.proto.PlaceHold;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RetainObjects;
 import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -46,6 +50,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -65,6 +70,7 @@ class HeldGarbageTest {
   private LocalGroup local;
   private int holdReads;
   private Callable<?> beforeReferenceCheck = () -> null;
+  private final GarbageCollector collector = newCollector();
 
   @BeforeEach
   void start(@TempDir Path directory) throws Exception {
@@ -152,6 +158,7 @@ class HeldGarbageTest {
 
   @Test
   void a_snapshot_keeps_an_object_that_its_file_dropped_as_unshared() throws Exception {
+    collectAfterSnapshot();
     write(2, 1);
     long hold = place(Kind.SNAPSHOT);
     remove(2);
@@ -164,6 +171,50 @@ class HeldGarbageTest {
     remove(3);
     collect();
     assertThat(bucket.keys()).isEmpty();
+  }
+
+  @Test
+  void clones_of_other_files_do_not_delay_garbage_from_after_a_snapshot() throws Exception {
+    collectAfterSnapshot();
+    write(2, 1);
+    write(3, 2);
+    AtomicLong copy = new AtomicLong(100);
+    beforeReferenceCheck =
+        () -> {
+          cloneFile(2, copy.incrementAndGet(), 1);
+          return null;
+        };
+    remove(3);
+    collect();
+    assertThat(bucket.keys()).containsExactly(key(1));
+  }
+
+  @Test
+  void a_snapshot_keeps_an_object_that_a_long_truncation_drops_after_it() throws Exception {
+    write(2, 1);
+    upload(2);
+    local.apply(commit(2, 1, 2, false));
+    long hold = place(Kind.SNAPSHOT);
+    truncateFirstChunk(2);
+    create(3, 2, true);
+    change(HoldChange.newBuilder().setCancel(hold));
+    collect();
+    local.apply(
+        LogEntry.newBuilder()
+            .setFreeCut(FreeCut.newBuilder().setFileSystem(ID).setInode(2).setExtentsMax(1)));
+    collect();
+    assertThat(bucket.keys()).containsExactly(key(2));
+  }
+
+  @Test
+  void the_last_check_of_an_earlier_gc_finds_objects_dropped_during_its_scan() throws Exception {
+    write(2, 1);
+    backUp();
+    truncateFirstChunk(2);
+    assertThat(keptByEarlierGc(1)).as("garbage").isTrue();
+    collect();
+    assertThat(keptByEarlierGc(1)).as("retained").isTrue();
+    assertThat(keptByEarlierGc(2)).as("leaked").isFalse();
   }
 
   @Test
@@ -187,12 +238,34 @@ class HeldGarbageTest {
       scan.setAfter(page.getScanAfter());
     } while (!scan.getAfter().isEmpty());
     assertThat(listed).isEqualTo(retain.getSlicesList());
+    assertThat(keptByEarlierGc(count)).isTrue();
 
     change(HoldChange.newBuilder().setReleaseUpTo(1));
     place(Kind.SNAPSHOT);
     collect();
     assertThat(bucket.keys()).isEmpty();
     assertThat(heldBytes()).isZero();
+  }
+
+  private boolean keptByEarlierGc(int counter) throws IOException {
+    GetShared.Builder get = GetShared.newBuilder();
+    get.addSlicesBuilder().setId(slice(counter)).setBlocks(1);
+    return PagedRowScanner.of(local.group().rows(), ID).shared(get.build()).getSlicesCount() > 0;
+  }
+
+  private void collectAfterSnapshot() throws Exception {
+    change(HoldChange.newBuilder().setCancel(place(Kind.SNAPSHOT)));
+    write(9, 9);
+    remove(9);
+    collect();
+  }
+
+  /** Empties a file, and leaves its other chunks to a pending truncation. */
+  private void truncateFirstChunk(long inode) throws Exception {
+    local.apply(
+        Effect.newBuilder()
+            .setSetAttributes(
+                SetAttributes.newBuilder().setInode(inode).setLength(0).setExtentsMax(1)));
   }
 
   private FileSystem fileSystem() {
@@ -219,6 +292,7 @@ class HeldGarbageTest {
         HoldChange.newBuilder()
             .setComplete(
                 CompleteHold.newBuilder().setId(hold).setReferences(filter.toReferences())));
+    change(HoldChange.newBuilder().setPublished(hold));
   }
 
   private HoldsReply readHolds() {
@@ -230,7 +304,7 @@ class HeldGarbageTest {
     return reply.build();
   }
 
-  private void collect() throws IOException {
+  private GarbageCollector newCollector() {
     CloneReferenceCheck check =
         new CloneReferenceCheck(
             (group, request, deadline) -> {
@@ -241,7 +315,10 @@ class HeldGarbageTest {
               }
               return ParticipantRequestHandler.handle(local.group(), request, Runnable::run);
             });
-    GarbageCollector collector = new GarbageCollector(any -> bucket, check, any -> readHolds());
+    return new GarbageCollector(any -> bucket, check, any -> readHolds());
+  }
+
+  private void collect() throws IOException {
     for (int rounds = 1;
         collector.collect(local.group(), local.leadership(), fileSystem());
         rounds++) {
@@ -279,17 +356,25 @@ class HeldGarbageTest {
 
   private void create(long inode, int counter, boolean shared) throws Exception {
     Inode.Builder file = Inode.newBuilder().setId(inode).setType(FileType.REGULAR).setNlink(1);
+    local.apply(
+        Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(file)),
+        commit(inode, 0, counter, shared));
+  }
+
+  private static Effect.Builder commit(long inode, int chunk, int counter, boolean shared) {
     CommitExtents.Builder commit =
-        CommitExtents.newBuilder().setInode(inode).setLength(LENGTH).setShared(shared);
+        CommitExtents.newBuilder()
+            .setInode(inode)
+            .setLength((long) chunk * ChunkLayout.CHUNK_BYTES + LENGTH)
+            .setShared(shared);
     commit
         .addChunksBuilder()
+        .setIndex(chunk)
         .addExtentsBuilder()
         .setSlice(slice(counter))
         .setLength(LENGTH)
         .setSliceLength(LENGTH);
-    local.apply(
-        Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(file)),
-        Effect.newBuilder().setCommitExtents(commit));
+    return Effect.newBuilder().setCommitExtents(commit);
   }
 
   private void remove(long inode) throws Exception {

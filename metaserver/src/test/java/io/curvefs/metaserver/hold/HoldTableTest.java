@@ -52,9 +52,32 @@ class HoldTableTest {
     long second = place(Kind.MANUAL_BACKUP);
     complete(first, 20);
     complete(second, 10);
+    assertThat(ids()).containsExactly(first, second);
+    apply(HoldChange.newBuilder().setPublished(first));
 
     assertThat(ids()).containsExactly(first);
     assertThat(rows.scan(HoldKeys.backupReferences(1), null, 10)).hasSize(1);
+  }
+
+  @Test
+  void a_crash_around_publishing_leaves_both_backups_held_without_a_lease() {
+    complete(place(Kind.AUTOMATIC_BACKUP), 1);
+    completeUnpublished(place(Kind.AUTOMATIC_BACKUP), 2);
+    apply(HoldChange.newBuilder().setCancel(2));
+    assertThat(ids()).containsExactly(1L, 2L);
+    assertThat(HoldStates.suspendsCollection(holds())).isFalse();
+
+    complete(place(Kind.AUTOMATIC_BACKUP), 3);
+    assertThat(ids()).containsExactly(3L);
+  }
+
+  @Test
+  void a_backup_counts_once_it_is_published_even_if_its_hold_has_ended() {
+    completeUnpublished(place(Kind.AUTOMATIC_BACKUP), 1);
+    assertThat(holds().getLastBackupMillis()).isZero();
+    apply(HoldChange.newBuilder().setReleaseUpTo(1));
+    apply(HoldChange.newBuilder().setPublished(1));
+    assertThat(holds().getLastBackupMillis()).isEqualTo(CLOCK.millis());
   }
 
   @Test
@@ -178,6 +201,12 @@ class HoldTableTest {
   }
 
   private CoordinatorOutcome.Kind complete(long id, long appliedIndex) {
+    CoordinatorOutcome.Kind outcome = completeUnpublished(id, appliedIndex);
+    apply(HoldChange.newBuilder().setPublished(id));
+    return outcome;
+  }
+
+  private CoordinatorOutcome.Kind completeUnpublished(long id, long appliedIndex) {
     CompleteHold.Builder complete = CompleteHold.newBuilder().setId(id);
     complete
         .getReferencesBuilder()
