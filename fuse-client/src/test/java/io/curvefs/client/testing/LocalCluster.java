@@ -1,5 +1,6 @@
 package io.curvefs.client.testing;
 
+import com.google.protobuf.MessageLite;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.state.MountState;
@@ -211,16 +212,14 @@ public final class LocalCluster implements AutoCloseable {
   }
 
   public CoordinateReply coordinate(CoordinateRequest.Builder request) throws IOException {
-    LeaderClient leaders = new LeaderClient(rpc, group -> addresses(), timer);
+    return call(new RaftGroupId(0), RpcMethod.COORDINATE, request.build(), CoordinateReply.class, LONG);
+  }
+
+  /** Sends a request to a group's leader, and retries it as a mount would. */
+  public <T extends MessageLite> T call(RaftGroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) throws IOException {
+    LeaderClient leaders = new LeaderClient(rpc, any -> addresses(), timer);
     try {
-      return leaders
-          .call(
-              new RaftGroupId(0),
-              RpcMethod.COORDINATE,
-              request.build(),
-              CoordinateReply.class,
-              Deadline.in(LONG))
-          .join();
+      return leaders.call(group, method, request, reply, Deadline.in(timeout)).join();
     } catch (CompletionException e) {
       if (e.getCause() instanceof ErrorCodeException refused) {
         throw refused;

@@ -263,6 +263,11 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             .thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
   }
 
+  @Override
+  public CompletableFuture<Boolean> isReadOnly(SessionId session) {
+    return findSession(session.value()).thenApply(found -> found.filter(Session::getReadOnly).isPresent());
+  }
+
   /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */
   public CompletableFuture<Optional<Session>> findSession(int session) {
     Optional<Session> known = map.session(session);

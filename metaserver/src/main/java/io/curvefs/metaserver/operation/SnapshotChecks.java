@@ -36,22 +36,11 @@ final class SnapshotChecks {
     SnapshotChecks checks = new SnapshotChecks(context);
     for (MutationPlan.PartitionEffect step : plan.steps()) {
       if (!checks.allows(step.effect())) {
-        throw checks.rejection(plan);
+        throw new ErrorCodeException(
+            context.isSnapshotJob() ? ErrorCode.EINVAL : ErrorCode.EROFS,
+            context.isSnapshotJob() ? "not part of a snapshot" : "snapshots are read-only");
       }
     }
-  }
-
-  private ErrorCodeException rejection(MutationPlan plan) {
-    if (context.isSnapshotJob()) {
-      return new ErrorCodeException(ErrorCode.EINVAL, "not part of a snapshot");
-    }
-    // An older mount's write-back journal keeps serving and retrying its data after any other
-    // error.
-    boolean isJournaled =
-        plan.steps().stream()
-            .anyMatch(step -> step.effect().getCommitExtents().getStagedCount() > 0);
-    return new ErrorCodeException(
-        isJournaled ? ErrorCode.ENOENT : ErrorCode.EROFS, "snapshots are read-only");
   }
 
   private boolean allows(Effect effect) throws ErrorCodeException, CannotPlanYetException {

@@ -431,7 +431,8 @@ record NamespaceReadService(
     SessionId session = new SessionId(request.getTarget().getSession());
     return admission
         .admit(group, leadership, session)
-        .thenCompose(admitted -> attemptOpen(group, leadership, session, request, deadline));
+        .thenCompose(admitted -> SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
+.thenCompose(allowed -> attemptOpen(group, leadership, session, request, deadline));
   }
 
   private CompletableFuture<ReadReply> attemptOpen(

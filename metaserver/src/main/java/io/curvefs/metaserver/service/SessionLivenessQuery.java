@@ -11,4 +11,9 @@ public interface SessionLivenessQuery {
    * from a query sent after the call, and is final: a session never regains its lease.
    */
   CompletableFuture<Boolean> isLive(SessionId session);
+
+  /** Returns whether the session is known to be that of a read-only mount. */
+  default CompletableFuture<Boolean> isReadOnly(SessionId session) {
+    return CompletableFuture.completedFuture(false);
+  }
 }

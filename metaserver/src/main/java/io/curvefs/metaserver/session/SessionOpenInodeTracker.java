@@ -57,6 +57,9 @@ public final class SessionOpenInodeTracker {
   @GuardedBy("this")
   private final Set<SessionId> unreported;
 
+  @GuardedBy("this")
+  private final Set<SessionId> withFullReport = new HashSet<>();
+
   /**
    * Creates the table for a term.
    *
@@ -122,6 +125,7 @@ public final class SessionOpenInodeTracker {
    */
   public synchronized boolean report(SessionId session, Map<FileKey, Long> held, long upTo) {
     unreported.remove(session);
+    withFullReport.add(session);
     closeAll(session, upTo);
     held.keySet().forEach(retained::remove);
     return open(session, held);
@@ -135,6 +139,11 @@ public final class SessionOpenInodeTracker {
   /** Whether everything that the session holds open is known. */
   public synchronized boolean isReported(SessionId session) {
     return !unreported.contains(session);
+  }
+
+  /** Whether the session has sent a {@link #report} in this term, which a new session has not. */
+  public synchronized boolean hasFullReport(SessionId session) {
+    return withFullReport.contains(session);
   }
 
   /** Marks a session as possibly having unreported open files until its next report. */
@@ -166,6 +175,7 @@ public final class SessionOpenInodeTracker {
 
   public synchronized void removeSession(SessionId session) {
     unreported.remove(session);
+    withFullReport.remove(session);
     closeAll(session, Long.MAX_VALUE);
   }
 
