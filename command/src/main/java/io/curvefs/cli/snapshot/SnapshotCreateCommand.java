@@ -45,7 +45,8 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
   @Option(
       names = "--keep",
       paramLabel = "N",
-      description = "Then delete all but the newest N snapshots of DIR, whatever their names.")
+      description = "Then delete all but the newest N snapshots whose names differ from NAME only in their"
+ + " numbers, such as v9 and v10. Other snapshots are kept.")
   private @Nullable Integer keep;
 
   @Option(
@@ -177,6 +178,9 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
         seconds);
     deleted.forEach(
         old -> System.out.println(TerminalEscaper.escape("deleted snapshot '" + old + "'")));
+    if (count(SnapshotCounts.OTHER_SERIES) > 0) {
+      System.out.printf("--keep ignored %d snapshots whose names differ from '%s' in more than their numbers%n", count(SnapshotCounts.OTHER_SERIES), TerminalEscaper.escape(name));
+    }
   }
 
   private long count(String counter) {

@@ -113,14 +113,14 @@ class SnapshotCreateTest {
   void a_snapshot_of_the_root_omits_other_snapshots_and_keep_deletes_older_ones() {
     Shell.bash(mount.root(), "mkdir nested; echo 1 > nested/f");
     create(mount.path("nested"), "inner").ok();
-    create(mount.root(), "old").ok();
-    assertThat(create(mount.root(), "old").err()).contains("'old' already exists");
+    create(mount.root(), "v1").ok();
+    assertThat(create(mount.root(), "v1").err()).contains("'v1' already exists");
 
     JsonNode result =
-        JsonMapper.shared().readTree(create(mount.root(), "new", "--keep=1", "--json").ok().out());
+        JsonMapper.shared().readTree(create(mount.root(), "v2", "--keep=1", "--json").ok().out());
 
-    assertThat(result.get("deleted")).hasToString("[\"old\"]");
-    assertThat(Shell.bash(mount.root(), "ls -A .snapshots")).isEqualTo("new\n");
+    assertThat(result.get("deleted")).hasToString("[\"v1\"]");
+    assertThat(Shell.bash(mount.root(), "ls -A .snapshots")).isEqualTo("v2\n");
     Path snapshot = Path.of(result.get("path").asString());
     assertThat(snapshot.resolve("nested/f")).hasContent("1");
     assertThat(snapshot.resolve("nested.snapshots")).isEmptyDirectory();

@@ -13,5 +13,8 @@ public final class SnapshotCounts {
   /** Files with imported data that is not pinned to a version of its object. */
   public static final String UNVERSIONED = "unversioned";
 
+  /** Snapshots that {@code --keep} has not counted, because of their names. */
+  public static final String OTHER_SERIES = "other_series";
+
   private SnapshotCounts() {}
 }

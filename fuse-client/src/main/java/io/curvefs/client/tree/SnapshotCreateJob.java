@@ -203,7 +203,10 @@ public final class SnapshotCreateJob implements TreeJob {
   /** Reports each snapshot that it deletes, and skips those that the caller may not delete. */
   private void deleteOldest(TreeJobContext job, SnapshotDirectory snapshots) throws IOException {
     List<Inode> all = snapshots.list();
-    for (Inode top : all.subList(0, Math.max(0, all.size() - request.getKeep()))) {
+    String own = SnapshotLayout.seriesOf(request.getName());
+    List<Inode> series = all.stream().filter(top -> SnapshotLayout.seriesOf(SnapshotLayout.infoOf(top).getName()).equals(own)).toList();
+    job.count(SnapshotCounts.OTHER_SERIES, all.size() - series.size());
+    for (Inode top : series.subList(0, Math.max(0, series.size() - request.getKeep()))) {
       ByteString name = SnapshotLayout.infoOf(top).getName();
       if (!snapshots.mayDelete(top)) {
         job.skip(name, ErrorCode.EPERM, "it belongs to another user");

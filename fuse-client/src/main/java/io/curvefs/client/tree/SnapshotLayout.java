@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import java.nio.charset.StandardCharsets;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -69,5 +70,10 @@ public final class SnapshotLayout {
   /** Returns the description in a snapshot's top directory; for other inodes it is empty. */
   public static SnapshotInfo infoOf(Inode top) {
     return top.getExtras().getSnapshot().getInfo();
+  }
+
+  /** Returns what the names of a series, such as v9 and v10, have in common: all but their numbers. */
+  static String seriesOf(ByteString name) {
+    return name.toString(StandardCharsets.ISO_8859_1).replaceAll("[0-9]+", "0");
   }
 }

@@ -430,13 +430,17 @@ class SnapshotCreateJobTest {
   }
 
   @Test
-  void keep_deletes_the_oldest_snapshots_except_those_of_other_users() throws IOException {
-    snapshot(context(JobCaller.ROOT), "c", 0);
-    snapshot(context(USER), "b", 2);
+  void keep_deletes_the_oldest_of_a_series_except_those_of_other_users() throws IOException {
+    snapshot(context(USER), "v3-paper", 1);
+    snapshot(context(JobCaller.ROOT), "v11", 0);
+    snapshot(context(USER), "v10", 0);
+    snapshot(context(USER), "v9", 0);
+    snapshot(context(USER), "before-restore-1", 0);
 
-    TreeStatus status = snapshot(context(USER), "a", 1);
+    TreeStatus status = snapshot(context(USER), "v8", 2);
 
-    assertThat(list("src.snapshots")).containsExactly("a", "c");
+    assertThat(list("src.snapshots")).containsExactly("before-restore-1", "v11", "v3-paper", "v8", "v9");
+    assertThat(status.getCountsMap()).containsEntry(SnapshotCounts.OTHER_SERIES, 2L);
     assertThat(status.getCountsMap()).containsEntry(TreeJobContext.SKIPPED, 1L);
   }
 
