@@ -1,5 +1,7 @@
 package io.curvefs.posix;
 
+import java.util.TreeMap;
+import java.util.SortedMap;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -20,6 +22,7 @@ public record Acl(ByteString bytes) {
   private static final int PERMISSIONS_AT = 2;
   private static final int ID_AT = 4;
   private static final int PLAIN_ENTRIES = 3;
+  private static final int NO_ID = -1;
   private static final int OWNER = 0x01;
   private static final int NAMED_USER = 0x02;
   private static final int GROUP = 0x04;
@@ -71,6 +74,35 @@ public record Acl(ByteString bytes) {
       changed[at] = (byte) ((mode >> shift) & 7);
     }
     return new Acl(ByteString.copyFrom(changed));
+  }
+
+  /**
+   * Returns an ACL that gives a user full access, and everybody else the access that they have.
+   *
+   * @param acl a file's ACL, or empty if it has only its mode
+   */
+  public static Acl withFullAccess(ByteString acl, int mode, int uid) {
+    int mask = (mode >> 3) & 7;
+    SortedMap<Long, Integer> entries = new TreeMap<>();
+    entries.put(sortKey(GROUP, NO_ID), mask);
+    ByteBuffer old = acl.asReadOnlyByteBuffer().slice().order(ByteOrder.LITTLE_ENDIAN);
+    for (int at = HEAD_BYTES; at < acl.size(); at += ENTRY_BYTES) {
+      int tag = old.getShort(at);
+      int id = tag == NAMED_USER || tag == NAMED_GROUP ? old.getInt(at + ID_AT) : NO_ID;
+      entries.put(sortKey(tag, id), old.getShort(at + PERMISSIONS_AT) & mask);
+    }
+    entries.put(sortKey(OWNER, NO_ID), (mode >> 6) & 7);
+    entries.put(sortKey(NAMED_USER, uid), 7);
+    entries.put(sortKey(MASK, NO_ID), 7);
+    entries.put(sortKey(OTHERS, NO_ID), mode & 7);
+    ByteBuffer encoded = ByteBuffer.allocate(HEAD_BYTES + entries.size() * ENTRY_BYTES).order(ByteOrder.LITTLE_ENDIAN).putInt(VERSION);
+    entries.forEach((key, access) -> encoded.putShort((short) (key >> 32)).putShort(access.shortValue()).putInt(key.intValue()));
+    return new Acl(ByteString.copyFrom(encoded.flip()));
+  }
+
+  /** Linux orders entries by tag, then by id. */
+  private static long sortKey(int tag, int id) {
+    return ((long) tag << 32) | Integer.toUnsignedLong(id);
   }
 
   /** The credentials of a process, as far as an ACL needs them. */

@@ -1,5 +1,6 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.posix.Acl;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
@@ -95,7 +96,7 @@ public final class SnapshotDirectory {
 
   /**
    * Like {@link #find}, but creates a missing directory. It gets the tree's group, mode and ACL,
-   * and the tree's owner unless that would keep the caller from writing to it.
+   * and the tree's owner unless that would keep the caller from writing to it. The ACL then admits that owner.
    */
   public static SnapshotDirectory findOrCreate(
       NamespaceClient namespace,
@@ -129,11 +130,17 @@ public final class SnapshotDirectory {
             .setGid(tree.gid());
     try {
       long made = namespace.mutator().create(create).id().value();
+      ByteString acl = tree.extras().getAcl();
+      if (create.getUid() != tree.uid() && caller.acls()) {
+        Acl shared = Acl.withFullAccess(acl, mode, tree.uid());
+        acl = shared.bytes();
+        mode |= shared.permissions();
+      }
       // Replaces what the directory has inherited from its parent.
       namespace.setAcl(
           SetRights.newBuilder()
               .setInode(made)
-              .setAcl(tree.extras().getAcl())
+              .setAcl(acl)
               .setDefaultAcl(ByteString.EMPTY));
       namespace.setAttributes(
           SetAttributes.newBuilder().setInode(made).setMode(mode).setGid(tree.gid()));
@@ -219,7 +226,7 @@ public final class SnapshotDirectory {
     if (!caller.may(directory, MODIFY)) {
       throw new ErrorCodeException(
           ErrorCode.EACCES,
-          "no permission to write to the " + SnapshotLayout.SUFFIX + " directory");
+          "no permission to write to the " + SnapshotLayout.SUFFIX + " directory: ask its owner (uid " + Integer.toUnsignedString(directory.uid()) + ") for write access");
     }
     if (child(namespace, id, name) != null) {
       throw new ErrorCodeException(

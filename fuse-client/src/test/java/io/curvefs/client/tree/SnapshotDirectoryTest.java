@@ -309,6 +309,19 @@ class SnapshotDirectoryTest {
   }
 
   @Test
+  void a_reader_who_takes_the_first_snapshot_does_not_lock_out_the_owner() throws IOException {
+    InodeId scratch = namespace.mutator().create(directory(ROOT, NEW).setMode(01777)).id();
+    namespace.mutator().create(directory(scratch, NEW).setGid(7).setMode(0755));
+    JobCaller reader = new JobCaller(CREATOR, CREATOR, Set.of(), 0, true);
+
+    snapshots = SnapshotDirectory.findOrCreate(namespace, null, reader, scratch, NEW);
+
+    as(CREATOR).stage(V1).close();
+    as(OWNER).stage(V1).close();
+    assertFail(ErrorCode.EACCES, () -> as(7).stage(V1), () -> as(8).stage(V1));
+  }
+
+  @Test
   void the_creator_and_the_owner_delete_a_snapshot_without_the_trash() throws IOException {
     for (int uid : List.of(OWNER, CREATOR)) {
       publish();
