@@ -1,12 +1,12 @@
 package io.curvefs.posix;
 
-import java.util.TreeMap;
-import java.util.SortedMap;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /**
  * An access control list, acl(5), in Linux's extended attribute format: a version, then each
@@ -95,8 +95,16 @@ public record Acl(ByteString bytes) {
     entries.put(sortKey(NAMED_USER, uid), 7);
     entries.put(sortKey(MASK, NO_ID), 7);
     entries.put(sortKey(OTHERS, NO_ID), mode & 7);
-    ByteBuffer encoded = ByteBuffer.allocate(HEAD_BYTES + entries.size() * ENTRY_BYTES).order(ByteOrder.LITTLE_ENDIAN).putInt(VERSION);
-    entries.forEach((key, access) -> encoded.putShort((short) (key >> 32)).putShort(access.shortValue()).putInt(key.intValue()));
+    ByteBuffer encoded =
+        ByteBuffer.allocate(HEAD_BYTES + entries.size() * ENTRY_BYTES)
+            .order(ByteOrder.LITTLE_ENDIAN)
+            .putInt(VERSION);
+    entries.forEach(
+        (key, access) ->
+            encoded
+                .putShort((short) (key >> 32))
+                .putShort(access.shortValue())
+                .putInt(key.intValue()));
     return new Acl(ByteString.copyFrom(encoded.flip()));
   }
 

@@ -45,8 +45,9 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
   @Option(
       names = "--keep",
       paramLabel = "N",
-      description = "Then delete all but the newest N snapshots whose names differ from NAME only in their"
- + " numbers, such as v9 and v10. Other snapshots are kept.")
+      description =
+          "Then delete all but the newest N snapshots whose names differ from NAME only in their"
+              + " numbers, such as v9 and v10. Other snapshots are kept.")
   private @Nullable Integer keep;
 
   @Option(
@@ -179,7 +180,9 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
     deleted.forEach(
         old -> System.out.println(TerminalEscaper.escape("deleted snapshot '" + old + "'")));
     if (count(SnapshotCounts.OTHER_SERIES) > 0) {
-      System.out.printf("--keep ignored %d snapshots whose names differ from '%s' in more than their numbers%n", count(SnapshotCounts.OTHER_SERIES), TerminalEscaper.escape(name));
+      System.out.printf(
+          "--keep ignored %d snapshots whose names differ from '%s' in more than their numbers%n",
+          count(SnapshotCounts.OTHER_SERIES), TerminalEscaper.escape(name));
     }
   }
 

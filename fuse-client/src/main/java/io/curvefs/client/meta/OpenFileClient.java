@@ -57,7 +57,11 @@ public final class OpenFileClient {
     try {
       ReadRequest.Builder request =
           ReadRequest.newBuilder()
-              .setOpen(Open.newBuilder().setInode(inode.value()).setNumber(number).setKnowsSnapshots(true));
+              .setOpen(
+                  Open.newBuilder()
+                      .setInode(inode.value())
+                      .setNumber(number)
+                      .setKnowsSnapshots(true));
       Deadline deadline = mutations.deadline();
       ReadResponse response =
           mutations.inSession(

@@ -204,7 +204,11 @@ public final class SnapshotCreateJob implements TreeJob {
   private void deleteOldest(TreeJobContext job, SnapshotDirectory snapshots) throws IOException {
     List<Inode> all = snapshots.list();
     String own = SnapshotLayout.seriesOf(request.getName());
-    List<Inode> series = all.stream().filter(top -> SnapshotLayout.seriesOf(SnapshotLayout.infoOf(top).getName()).equals(own)).toList();
+    List<Inode> series =
+        all.stream()
+            .filter(
+                top -> SnapshotLayout.seriesOf(SnapshotLayout.infoOf(top).getName()).equals(own))
+            .toList();
     job.count(SnapshotCounts.OTHER_SERIES, all.size() - series.size());
     for (Inode top : series.subList(0, Math.max(0, series.size() - request.getKeep()))) {
       ByteString name = SnapshotLayout.infoOf(top).getName();

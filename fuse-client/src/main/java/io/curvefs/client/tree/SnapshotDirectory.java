@@ -1,6 +1,5 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.posix.Acl;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
@@ -12,6 +11,7 @@ import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -96,7 +96,8 @@ public final class SnapshotDirectory {
 
   /**
    * Like {@link #find}, but creates a missing directory. It gets the tree's group, mode and ACL,
-   * and the tree's owner unless that would keep the caller from writing to it. The ACL then admits that owner.
+   * and the tree's owner unless that would keep the caller from writing to it. The ACL then admits
+   * that owner.
    */
   public static SnapshotDirectory findOrCreate(
       NamespaceClient namespace,
@@ -138,10 +139,7 @@ public final class SnapshotDirectory {
       }
       // Replaces what the directory has inherited from its parent.
       namespace.setAcl(
-          SetRights.newBuilder()
-              .setInode(made)
-              .setAcl(acl)
-              .setDefaultAcl(ByteString.EMPTY));
+          SetRights.newBuilder().setInode(made).setAcl(acl).setDefaultAcl(ByteString.EMPTY));
       namespace.setAttributes(
           SetAttributes.newBuilder().setInode(made).setMode(mode).setGid(tree.gid()));
     } catch (ErrorCodeException e) {
@@ -226,7 +224,11 @@ public final class SnapshotDirectory {
     if (!caller.may(directory, MODIFY)) {
       throw new ErrorCodeException(
           ErrorCode.EACCES,
-          "no permission to write to the " + SnapshotLayout.SUFFIX + " directory: ask its owner (uid " + Integer.toUnsignedString(directory.uid()) + ") for write access");
+          "no permission to write to the "
+              + SnapshotLayout.SUFFIX
+              + " directory: ask its owner (uid "
+              + Integer.toUnsignedString(directory.uid())
+              + ") for write access");
     }
     if (child(namespace, id, name) != null) {
       throw new ErrorCodeException(

@@ -1,6 +1,5 @@
 package io.curvefs.client.tree;
 
-import java.nio.charset.StandardCharsets;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -8,6 +7,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
+import java.nio.charset.StandardCharsets;
 
 /**
  * The names of snapshots. Those of the tree {@code DIR} are {@code DIR.snapshots/NAME}. The root of
@@ -72,7 +72,9 @@ public final class SnapshotLayout {
     return top.getExtras().getSnapshot().getInfo();
   }
 
-  /** Returns what the names of a series, such as v9 and v10, have in common: all but their numbers. */
+  /**
+   * Returns what the names of a series, such as v9 and v10, have in common: all but their numbers.
+   */
   static String seriesOf(ByteString name) {
     return name.toString(StandardCharsets.ISO_8859_1).replaceAll("[0-9]+", "0");
   }

@@ -212,11 +212,14 @@ public final class LocalCluster implements AutoCloseable {
   }
 
   public CoordinateReply coordinate(CoordinateRequest.Builder request) throws IOException {
-    return call(new RaftGroupId(0), RpcMethod.COORDINATE, request.build(), CoordinateReply.class, LONG);
+    return call(
+        new RaftGroupId(0), RpcMethod.COORDINATE, request.build(), CoordinateReply.class, LONG);
   }
 
   /** Sends a request to a group's leader, and retries it as a mount would. */
-  public <T extends MessageLite> T call(RaftGroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) throws IOException {
+  public <T extends MessageLite> T call(
+      RaftGroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout)
+      throws IOException {
     LeaderClient leaders = new LeaderClient(rpc, any -> addresses(), timer);
     try {
       return leaders.call(group, method, request, reply, Deadline.in(timeout)).join();

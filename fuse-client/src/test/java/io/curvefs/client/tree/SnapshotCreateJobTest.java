@@ -439,7 +439,8 @@ class SnapshotCreateJobTest {
 
     TreeStatus status = snapshot(context(USER), "v8", 2);
 
-    assertThat(list("src.snapshots")).containsExactly("before-restore-1", "v11", "v3-paper", "v8", "v9");
+    assertThat(list("src.snapshots"))
+        .containsExactly("before-restore-1", "v11", "v3-paper", "v8", "v9");
     assertThat(status.getCountsMap()).containsEntry(SnapshotCounts.OTHER_SERIES, 2L);
     assertThat(status.getCountsMap()).containsEntry(TreeJobContext.SKIPPED, 1L);
   }

@@ -5,13 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
-import io.curvefs.runtime.rpc.RpcMethod;
-import io.curvefs.id.RaftGroupId;
-import io.curvefs.proto.KeepOpenReply;
-import io.curvefs.proto.KeepOpenRequest;
-import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.ReadRequest;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
@@ -22,27 +15,33 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.KeepOpenReply;
+import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Promise;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
-import io.curvefs.proto.StagedBlocks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.Xattr;
+import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -249,7 +248,11 @@ class SnapshotDirectoryTest {
   /** Returns the open of an older mount in a new session, as it is sent for writing. */
   private ReadRequest.Builder olderOpen(InodeId file, boolean readOnly) throws IOException {
     CoordinateRequest.Builder session = CoordinateRequest.newBuilder();
-    session.getOpenSessionBuilder().setFileSystem("fs" + number).getSessionBuilder().setReadOnly(readOnly);
+    session
+        .getOpenSessionBuilder()
+        .setFileSystem("fs" + number)
+        .getSessionBuilder()
+        .setReadOnly(readOnly);
     ReadRequest.Builder open = ReadRequest.newBuilder();
     open.getOpenBuilder().setInode(file.value());
     open.getTargetBuilder()
@@ -261,7 +264,9 @@ class SnapshotDirectoryTest {
 
   private static int inodesOpened(ReadRequest.Builder open, Duration timeout) throws IOException {
     RaftGroupId group = new RaftGroupId(open.getTarget().getGroup());
-    return cluster.call(group, RpcMethod.READ, open.build(), ReadReply.class, timeout).getInodesCount();
+    return cluster
+        .call(group, RpcMethod.READ, open.build(), ReadReply.class, timeout)
+        .getInodesCount();
   }
 
   @Test
@@ -275,9 +280,16 @@ class SnapshotDirectoryTest {
     ReadRequest.Builder open = olderOpen(file, false);
     assertThatThrownBy(() -> inodesOpened(open, Duration.ofMillis(500)))
         .as("a reader's only retry must follow the report")
-        .isInstanceOfSatisfying(ErrorCodeException.class, e -> assertThat(e.errorCode()).isNotEqualTo(ErrorCode.ESTALE));
-    KeepOpenRequest report = KeepOpenRequest.newBuilder().setTarget(open.getTarget()).setWhole(true).build();
-    long term = cluster.call(mount.meta.groupOf(file), RpcMethod.KEEP_OPEN, report, KeepOpenReply.class, timeout).getTerm();
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class,
+            e -> assertThat(e.errorCode()).isNotEqualTo(ErrorCode.ESTALE));
+    KeepOpenRequest report =
+        KeepOpenRequest.newBuilder().setTarget(open.getTarget()).setWhole(true).build();
+    long term =
+        cluster
+            .call(
+                mount.meta.groupOf(file), RpcMethod.KEEP_OPEN, report, KeepOpenReply.class, timeout)
+            .getTerm();
 
     assertFail(ErrorCode.ESTALE, () -> inodesOpened(open, timeout));
     assertThat(inodesOpened(open.setLease(term << 32), timeout)).isOne();

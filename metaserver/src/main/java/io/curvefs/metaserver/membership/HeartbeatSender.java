@@ -265,7 +265,8 @@ public final class HeartbeatSender implements SessionLivenessQuery {
 
   @Override
   public CompletableFuture<Boolean> isReadOnly(SessionId session) {
-    return findSession(session.value()).thenApply(found -> found.filter(Session::getReadOnly).isPresent());
+    return findSession(session.value())
+        .thenApply(found -> found.filter(Session::getReadOnly).isPresent());
   }
 
   /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */

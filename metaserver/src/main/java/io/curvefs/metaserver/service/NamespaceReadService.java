@@ -431,8 +431,10 @@ record NamespaceReadService(
     SessionId session = new SessionId(request.getTarget().getSession());
     return admission
         .admit(group, leadership, session)
-        .thenCompose(admitted -> SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
-.thenCompose(allowed -> attemptOpen(group, leadership, session, request, deadline));
+        .thenCompose(
+            admitted ->
+                SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
+        .thenCompose(allowed -> attemptOpen(group, leadership, session, request, deadline));
   }
 
   private CompletableFuture<ReadReply> attemptOpen(
