@@ -1,5 +1,9 @@
 package io.curvefs.metaserver.server;
 
+import static io.curvefs.metaserver.server.ServerThreadPools.onDemand;
+import static io.curvefs.metaserver.server.ServerThreadPools.pool;
+import static io.curvefs.metaserver.server.ServerThreadPools.scheduler;
+
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.auth.ClusterKeyBootstrap;
@@ -103,9 +107,6 @@ public final class MetaServer implements AutoCloseable {
   private static final int PROBE_THREADS = 16;
   private static final int CONTROL_THREADS = 4;
   private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
-
-  /** Maximum number of requests queued for each thread pool. */
-  private static final int POOL_QUEUE_MAX = 1024;
 
   /** Maximum number of concurrent cross-group transactions. Each mostly waits for the network. */
   private static final int TRANSACTION_THREADS = 64;
@@ -331,7 +332,7 @@ public final class MetaServer implements AutoCloseable {
                 metrics.newBackupMetrics()::update,
                 System::nanoTime,
                 closeOnShutdown(
-                    Executors.newCachedThreadPool(new DefaultThreadFactory("bucket-backup", true))),
+                    onDemand("bucket-backup")),
                 scheduler("backup-schedule", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(
@@ -563,28 +564,6 @@ public final class MetaServer implements AutoCloseable {
   private <T extends ExecutorService> T closeOnShutdown(T threads) {
     open.push(threads::shutdownNow);
     return threads;
-  }
-
-  private static ScheduledExecutorService scheduler(String name, int threads) {
-    return Executors.newScheduledThreadPool(threads, new DefaultThreadFactory(name, true));
-  }
-
-  /**
-   * Creates a bounded pool. Requests that overflow the queue are rejected, and their clients retry.
-   */
-  private static ExecutorService pool(String name, int threads) {
-    return new ThreadPoolExecutor(
-        threads,
-        threads,
-        0,
-        TimeUnit.SECONDS,
-        new ArrayBlockingQueue<>(POOL_QUEUE_MAX),
-        new DefaultThreadFactory(name, true),
-        (task, pool) -> {
-          throw pool.isShutdown()
-              ? new RejectedExecutionException("the metaserver is stopping")
-              : new QueueFullException(name);
-        });
   }
 
   /** See {@link ReadinessCheck#problem}. */
