@@ -18,8 +18,7 @@ import picocli.CommandLine.Option;
           + " then 'healthy' or each problem with its fix.",
       "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
           + " a Raft group has no leader, or fewer replicas than the servers allow; if"
-          + " small writes have waited a minute for their upload; if automatic backups"
-          + " fail and the last backup is two intervals old; or if a"
+          + " small writes have waited a minute for their upload; or if a"
           + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
           + " full (below 2 GiB)."
     },
@@ -42,7 +41,7 @@ public final class ClusterCommand extends MetaServerRequestCommand {
     }
     ClusterHealthReport verdict = new ClusterHealthReport(view, Instant.now());
     if (json) {
-      JsonOutput.print(ClusterStatusFormatter.toJson(view.servers()));
+      JsonOutput.print(ClusterStatusFormatter.toJson(view.servers(), BackupStatusReport.toJson(view.fileSystems())));
     } else {
       System.out.println(ClusterStatusFormatter.table(view.servers()));
       view.fileSystems()

@@ -101,7 +101,7 @@ final class ClusterHealthReport {
     noteLeaving();
     notePause(now);
     checkBacklog();
-    view.fileSystems().forEach(this::checkBackups);
+    view.fileSystems().forEach(this::noteBackups);
     view.fileSystems()
         .forEach(status -> SmallWritesReport.suspension(status).ifPresent(notes::add));
   }
@@ -162,9 +162,9 @@ final class ClusterHealthReport {
     }
   }
 
-  private void checkBackups(FileSystemStatus status) {
-    List<String> lines = BackupStatusReport.isOverdue(status) ? problems : notes;
-    BackupStatusReport.failure(status).ifPresent(lines::add);
+  /** Not a problem, because rolling restarts wait for a healthy cluster. */
+  private void noteBackups(FileSystemStatus status) {
+    BackupStatusReport.failure(status).ifPresent(notes::add);
     BackupStatusReport.holdLimitWarning(status).ifPresent(notes::add);
   }
 

@@ -62,8 +62,11 @@ final class ClusterStatusFormatter {
         + DurationFormat.approximate(since);
   }
 
-  static List<JsonObject> toJson(List<MetaserverStatus> servers) {
-    return servers.stream().map(ClusterStatusFormatter::toJson).toList();
+  /** The released format is an array of servers, so the coordinator's leader has the backups. */
+  static List<JsonObject> toJson(List<MetaserverStatus> servers, List<JsonObject> backups) {
+    return servers.stream()
+        .map(server -> toJson(server).withIf(server.leads().contains(0) && !backups.isEmpty(), "backups", backups))
+        .toList();
   }
 
   private static JsonObject toJson(MetaserverStatus server) {

@@ -1,5 +1,7 @@
 package io.curvefs.cli.support;
 
+import java.util.List;
+import java.util.ArrayList;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.BackupStatus;
 import io.curvefs.proto.FileSystem;
@@ -20,6 +22,19 @@ public final class BackupStatusReport {
       described.put("backup_age_seconds", backup.getAgeSeconds());
     }
     described.put("backup_error", backup.getError());
+  }
+
+  /** Describes the backups of the file systems for which the coordinator reports them. */
+  public static List<JsonObject> toJson(List<FileSystemStatus> fileSystems) {
+    List<JsonObject> backups = new ArrayList<>();
+    for (FileSystemStatus status : fileSystems) {
+      if (status.hasBackup()) {
+        JsonObject described = new JsonObject().with("file_system", status.getFileSystem().getName());
+        addTo(described, status);
+        backups.add(described);
+      }
+    }
+    return backups;
   }
 
   /** Returns a line with the age and the interval, if the coordinator reports them. */
@@ -51,13 +66,6 @@ public final class BackupStatusReport {
             error ->
                 "the backup of '%s' failed: %s; 'curvefs fs backup %s' retries now"
                     .formatted(name, TerminalEscaper.escape(error), name));
-  }
-
-  /** Whether a whole interval has passed since an automatic backup became due. */
-  public static boolean isOverdue(FileSystemStatus status) {
-    BackupStatus backup = status.getBackup();
-    return backup.getIntervalSeconds() > 0
-        && backup.getAgeSeconds() > 2 * backup.getIntervalSeconds();
   }
 
   /** Returns a line if a backup's objects are released before the next backup is complete. */

@@ -58,7 +58,7 @@ class ClusterStatusFormatterTest {
 
   @Test
   void scripts_find_the_keys_that_they_know_whatever_the_coordinator_tells() {
-    assertThat(ClusterStatusFormatter.toJson(List.of(server(true, null))).get(0))
+    assertThat(ClusterStatusFormatter.toJson(List.of(server(true, null)), List.of()).get(0))
         .containsOnlyKeys(
             "id",
             "address",
@@ -72,14 +72,14 @@ class ClusterStatusFormatterTest {
         .containsEntry("state", "up")
         .containsEntry("leads", 2);
     assertThat(
-            ClusterStatusFormatter.toJson(List.of(server(true, told().setUpMillis(1).build())))
+            ClusterStatusFormatter.toJson(List.of(server(true, told().setUpMillis(1).build())), List.of())
                 .get(0))
         .containsKeys("id", "address", "state", "leads", "groups", "entries_behind")
         .containsKeys("disk_free_bytes", "operations_per_second")
         .containsKeys("zone", "inodes", "leaving")
         .containsEntry("up_seconds", 180L);
     assertThat(
-            ClusterStatusFormatter.toJson(List.of(server(false, told().setUnheard(true).build())))
+            ClusterStatusFormatter.toJson(List.of(server(false, told().setUnheard(true).build())), List.of())
                 .get(0))
         .containsEntry("state", "down")
         .containsEntry("down_seconds_min", 180L)

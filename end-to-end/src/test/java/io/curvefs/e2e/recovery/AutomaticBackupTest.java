@@ -217,8 +217,9 @@ class AutomaticBackupTest {
   }
 
   @Test
-  void a_failing_backup_is_reported_and_is_a_problem_once_overdue() {
+  void a_failing_backup_is_reported_but_does_not_block_a_rolling_restart() {
     create(cluster, "denied");
+    cluster.fs("backup", "denied").ok();
     s3.denyWrites();
 
     Shell.Result failed = cluster.fs("backup", "denied");
@@ -228,7 +229,12 @@ class AutomaticBackupTest {
     assertThat(cluster.members().ok().out()).contains("healthy; the backup of 'denied' failed");
 
     cluster.fs("set", "denied", "--backup-interval=1s").ok();
-    Await.until("a problem", TIMEOUT, () -> cluster.members().exit() == 1);
+    Await.until("an overdue backup", TIMEOUT, () -> info("denied").get("backup_age_seconds").asInt() > 2);
+    assertThat(json(cluster.members("--json")).at("/0/backups").values())
+        .filteredOn(backup -> backup.get("file_system").asString().equals("denied"))
+        .singleElement()
+        .matches(backup -> backup.get("backup_age_seconds").asInt() > 2)
+        .matches(backup -> !backup.get("backup_error").asString().isEmpty());
     assertThat(cluster.fs("set", "denied", "--backup-interval=7d").ok().err())
         .contains("--hold-limit");
   }
