@@ -1,5 +1,7 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.fs.BucketAccessOptions;
+import io.curvefs.proto.HoldChange;
 import io.curvefs.cli.dump.DumpLoader.DetachedFileSystem;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketBackupClient;
@@ -75,7 +77,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       description = "Name or UUID of the file system to recover.")
   private @Nullable String fileSystem;
 
-  @Mixin private RecoveryBucketOptions bucket;
+  @Mixin private BucketAccessOptions access;
+
+  @Mixin private BucketRequestOptions headers;
 
   @Option(
       names = "--backup",
@@ -126,7 +130,10 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         && (backupName != null || newName != null || force || allowMissing || dryRun)) {
       throw new IllegalArgumentException("no file system given: add its name after " + url);
     }
-    S3Location location = bucket.locate(place);
+    if (fileSystem != null && !dryRun) {
+      access.requireUsableByCluster();
+    }
+    S3Location location = access.probe(place, headers.appliedTo(BucketOptions.getDefaultInstance()));
     BucketCatalog catalog;
     try (ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS)) {
       catalog = BucketCatalog.read(store, place);
@@ -160,6 +167,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     private final BackupManifest manifest;
     private final String name;
     private final ObjectStoreConfig config;
+    private final S3Location location;
 
     Recovery(BucketCatalog.Entry entry, S3Location location) throws IOException {
       this.entry = entry;
@@ -169,8 +177,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
               .orElseThrow(() -> entry.unreadable(chosen, chosen.error()));
       this.name = newName == null ? entry.name() : newName;
       ObjectStoreConfig given =
-          bucket.config(location, manifest.getFileSystem().getObjectStore().getOptions());
+          S3RequestOptions.withOptions(BucketAccessOptions.config(location).setVirtualHost(location.virtualHost()).build(), headers.appliedTo(manifest.getFileSystem().getObjectStore().getOptions()));
       this.config = dryRun ? given : UploadChecksumDetector.probedConfig(given, entry.uuid());
+      this.location = dryRun ? location : S3Location.of(config); // a config has no profile
     }
 
     void run() throws IOException {
@@ -178,7 +187,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       try (ShutdownCloser cleanup = new ShutdownCloser()) {
         cleanup.add(() -> DirectoryTrees.remove(scratch));
         try (ObjectStore store =
-                S3ObjectStore.open(S3Location.of(config), S3ConnectionLimits.DEFAULTS);
+                S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS);
             DumpSnapshotRowStore rows =
                 new DumpSnapshotRowStore(
                     manifest.getFileSystem().getId(),
@@ -296,66 +305,6 @@ public final class RecoverCommand extends MetaServerRequestCommand {
             "it used cache cluster '%s': set that up again with 'curvefs cachecluster'%n",
             settings.getCacheCluster());
       }
-    }
-  }
-
-  /** The options that locate the bucket of {@code curvefs recover}, as for {@code fs create}. */
-  static final class RecoveryBucketOptions {
-    @Option(
-        names = "--endpoint",
-        paramLabel = "URL",
-        description = "S3 endpoint; '' for AWS. Default: that of your AWS settings, else AWS")
-    private @Nullable String endpoint;
-
-    @Option(names = "--region", paramLabel = "REGION", description = "S3 region. Default: detected")
-    private @Nullable String region;
-
-    @Option(
-        names = "--profile",
-        paramLabel = "NAME",
-        description = "AWS profile. A recovery also needs --store-keys or --access-key.")
-    private @Nullable String profile;
-
-    @Option(
-        names = "--store-keys",
-        description = "Store the keys of your AWS profile or environment in the cluster.")
-    private boolean storesKeys;
-
-    @Mixin private BucketAddressingOption addressing;
-    @Mixin private BucketCredentialOptions keys;
-    @Mixin private BucketRequestOptions headers;
-
-    /** Returns the location with the region and the addressing style that work. */
-    S3Location locate(S3Prefix url) throws IOException {
-      BucketResolver resolver = new BucketResolver(endpoint, region, profile);
-      S3Credentials given = storesKeys ? keys.keysToStore(resolver.settings()) : keys.credentials();
-      S3Location requested =
-          new S3Location(
-              url.bucket(),
-              endpoint != null ? endpoint : resolver.settings().endpoint(),
-              BucketResolver.DEFAULT_REGION,
-              given instanceof S3Credentials.StaticKeys ? given : resolver.settings().credentials(),
-              Boolean.TRUE.equals(addressing.virtualHost()),
-              new S3RequestOptions(headers.appliedTo(BucketOptions.getDefaultInstance()), false));
-      return resolver.probe(requested, url.prefix(), false, addressing.virtualHost() == null);
-    }
-
-    /** Returns the configuration of the recovered file system, given the options in its backup. */
-    ObjectStoreConfig config(S3Location location, BucketOptions saved) {
-      ObjectStoreConfig.Builder store =
-          ObjectStoreConfig.newBuilder()
-              .setBucket(location.bucket())
-              .setEndpoint(location.endpoint())
-              .setRegion(location.region())
-              .setVirtualHost(location.virtualHost());
-      if (location.credentials() instanceof S3Credentials.StaticKeys pair) {
-        store.setAccessKey(pair.accessKey()).setSecretKey(pair.secretKey());
-      } else if (profile != null) {
-        throw new IllegalArgumentException(
-            "metaservers and mounts cannot use your profile: add --store-keys, or set"
-                + " AWS_PROFILE instead of --profile if they have their own credentials");
-      }
-      return S3RequestOptions.withOptions(store.build(), headers.appliedTo(saved));
     }
   }
 }

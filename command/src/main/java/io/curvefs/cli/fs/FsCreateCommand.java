@@ -38,31 +38,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       description = "S3 bucket that stores the file data.")
   private @Nullable String bucket;
 
-  @Option(
-      names = "--endpoint",
-      paramLabel = "URL",
-      description = "S3 endpoint; '' for AWS. Default: that of your AWS settings, else AWS")
-  private @Nullable String endpoint;
-
-  @Option(names = "--region", paramLabel = "REGION", description = "S3 region. Default: detected")
-  private @Nullable String region;
-
-  @Option(
-      names = "--profile",
-      paramLabel = "NAME",
-      description =
-          "AWS profile with the endpoint and the region. Needs --store-keys or --access-key.")
-  private @Nullable String profile;
-
-  @Option(
-      names = "--store-keys",
-      description =
-          "Store the keys of your AWS profile or environment in the cluster, which passes them to mounts.")
-  private boolean storesKeys;
-
-  @Mixin private BucketAddressingOption addressing;
-
-  @Mixin private BucketCredentialOptions keys;
+  @Mixin private BucketAccessOptions access;
 
   @Mixin private BucketRequestOptions headers;
 
@@ -161,18 +137,9 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
 
   private void createInBucket(AdminClient client, CreateFsRequest.Builder request, String named)
       throws IOException {
-    BucketResolver resolver = new BucketResolver(endpoint, region, profile);
-    if (profile != null && !storesKeys && keys.access().isEmpty()) {
-      throw new IllegalArgumentException(
-          "metaservers and mounts cannot use your profile: add --store-keys to store its keys in the cluster, or set AWS_PROFILE instead of --profile if they have their own credentials");
-    }
-    S3Location requested =
-        new S3Location(
-            named,
-            endpoint != null ? endpoint : resolver.settings().endpoint(),
-            BucketResolver.DEFAULT_REGION,
-            storesKeys ? keys.keysToStore(resolver.settings()) : keys.credentials(),
-            Boolean.TRUE.equals(addressing.virtualHost()));
+    BucketResolver resolver = access.resolver();
+    access.requireUsableByCluster();
+    S3Location requested = access.location(named, resolver, BucketOptions.getDefaultInstance());
     S3Location checked =
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
@@ -190,15 +157,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
   /** The metaserver probes the bucket, because this host may have no access to it. */
   private S3Location createAt(
       AdminClient client, CreateFsRequest.Builder request, S3Location location) throws IOException {
-    ObjectStoreConfig.Builder store =
-        ObjectStoreConfig.newBuilder()
-            .setBucket(location.bucket())
-            .setEndpoint(location.endpoint())
-            .setRegion(location.region());
-    if (location.credentials() instanceof S3Credentials.StaticKeys pair) {
-      store.setAccessKey(pair.accessKey()).setSecretKey(pair.secretKey());
-    }
-    if (addressing.virtualHost() != null) {
+    ObjectStoreConfig.Builder store = BucketAccessOptions.config(location);
+    if (!access.detectsAddressing()) {
       store.setVirtualHost(location.virtualHost());
     }
     BucketOptions options = headers.appliedTo(BucketOptions.getDefaultInstance());
