@@ -245,6 +245,14 @@ class JavaFlagsTest {
   }
 
   @Test
+  void recover_and_load_size_their_heap_from_the_host_like_fsck() {
+    long heap = number(flags("", Checkout.CURVEFS, "fsck"), "-Xmx");
+    for (String command : List.of("recover", "load")) {
+      assertThat(flags("", Checkout.CURVEFS, command)).contains("-Xmx" + heap + "m").doesNotContain("-XX:TieredStopAtLevel=1");
+    }
+  }
+
+  @Test
   void who_sets_the_level_of_the_compiler_has_chosen() {
     for (String chosen : List.of("-XX:TieredStopAtLevel=4", "-XX:-TieredCompilation")) {
       assertThat(mount(2, chosen)).contains(chosen).doesNotContain(RULES);
