@@ -2,6 +2,10 @@ package io.curvefs.e2e.recovery;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Path;
+import java.nio.file.Files;
+import io.curvefs.e2e.fixture.Concurrently;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
@@ -121,6 +125,14 @@ class RecoverTest {
     Mount before = create("running");
     Shell.bash(before.root(), "head -c 200001 /dev/urandom > file");
     run(old, "fs", "backup", name).ok();
+    before.awaitSmallWrites();
+    s3.beforeRequest(
+        request -> {
+          if (request.key().endsWith("_0_11")) {
+            throw new S3ErrorResponse(403, "AccessDenied", "keeps the small write in the backlog");
+          }
+        });
+    Shell.bash(before.root(), "echo 0123456789 > newer");
 
     CompletableFuture<Shell.Result> refused =
         CompletableFuture.supplyAsync(
@@ -153,15 +165,59 @@ class RecoverTest {
         () -> Shell.tryBash(before.root(), "touch more").exit() != 0);
     assertThat(before.log()).contains("was recovered in another cluster");
     before.kill();
+    s3.beforeRequest(request -> {});
+    Path dump = old.directory().resolve("newer.jsonl");
+    run(old, "dump", name, dump).ok();
     run(old, "fs", "delete", name, "--yes").ok();
     Await.until("the deletion", TIMEOUT, () -> run(old, "fs", "info", name).exit() != 0);
     assertThat(backups()).isEqualTo(backups);
     assertThat(keys("_200001")).hasSize(1);
     run(next, "fsck", "renamed", "--read").ok();
+
+    run(old, "load", name, dump, "--take-over", bucketOptions()).ok();
+    assertThat(keys("_0_11")).hasSize(1);
+    assertThat(run(next, "fs", "backup", "renamed").oneLineError()).contains("recovered");
   }
 
   @Test
-  void a_damaged_backup_names_an_older_one_whose_deleted_objects_are_reported() {
+  void snapshots_and_encryption_survive_a_recovery() {
+    Mount before = create("versions", "--sse=s3");
+    Shell.bash(
+        before.root(),
+        "mkdir -p set/sub; cd set; head -c 200001 /dev/urandom > kept; ln kept sub/link; ln -s kept symlink;"
+            + " setfacl -m u:7:r kept; setfattr -n user.a -v b kept; head -c 200002 /dev/urandom > changed");
+    InProcessCommand.curvefs("snapshot", "create", before.path("set"), "v1").ok();
+    Shell.bash(before.root(), "echo new > set/changed");
+    String described = Shell.bash(before.root(), DESCRIBE);
+    String listed = InProcessCommand.curvefs("snapshot", "list", before.path("set"), "--json").ok().out().replace(before.root().toString(), "");
+    before.unmount();
+    run(old, "fs", "backup", name).ok();
+    loseOldCluster();
+    s3.clearRequests();
+
+    recover(name).ok();
+
+    Mount after = next.mount(name, "cache_size=0");
+    Path set = after.path("set");
+    assertThat(Shell.bash(after.root(), DESCRIBE)).isEqualTo(described);
+    assertThat(InProcessCommand.curvefs("snapshot", "list", set, "--json").ok().out().replace(after.root().toString(), "")).isEqualTo(listed);
+    assertThat(InProcessCommand.curvefs("snapshot", "diff", set, "v1").ok().out()).isEqualTo("M changed\n");
+    assertThat(Shell.tryBash(after.root(), "rm set.snapshots/v1/kept").err()).contains("Read-only");
+    InProcessCommand.curvefs("snapshot", "delete", set, "v1").ok();
+    after.unmount();
+    Await.until(
+        "the deletion of the snapshot's own object",
+        TIMEOUT,
+        () -> run(next, "fs", "backup", name).exit() == 0 && keys("_200002").isEmpty());
+    run(next, "fsck", name, "--read").ok();
+    assertThat(s3.requests())
+        .filteredOn(request -> request.method().equals("PUT") && request.bucket().equals(name))
+        .isNotEmpty()
+        .allMatch(request -> request.headers().containsKey("x-amz-server-side-encryption"));
+  }
+
+  @Test
+  void a_damaged_backup_names_an_older_one_whose_deleted_objects_are_reported() throws IOException {
     Mount before = create("damaged");
     assertThat(recover(name).oneLineError()).contains("has no backup in the bucket");
     Shell.bash(before.root(), "head -c 200001 /dev/urandom > gone; echo kept > kept");
@@ -175,7 +231,9 @@ class RecoverTest {
     List<String> backups = backups();
     String oldest = backups.get(backups.size() - 1);
     s3.clearRequests();
-    assertThat(recover(name, "--dry-run").ok().out()).contains("would recover");
+    Path profiles = Files.writeString(old.directory().resolve("aws-config"), "[profile audit]\naws_access_key_id=any\naws_secret_access_key=any\n");
+    Shell.Result dryRun = Shell.run("env", "AWS_CONFIG_FILE=" + profiles, Checkout.CURVEFS, "recover", name, name, "--endpoint=" + s3.endpoint(), "--profile=audit", "--dry-run");
+    assertThat(dryRun.ok().out()).contains("would recover");
     assertThat(s3.writeRequests()).noneMatch(request -> request.key().contains("probe-"));
 
     for (String object : List.of("/000000", "/manifest")) {

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
@@ -58,6 +59,20 @@ final class BucketClientCache
       ownershipChecked.put(fileSystem.getId(), now);
     }
     return of(fileSystem);
+  }
+
+  /**
+   * Like {@link #of}, but also opens a revoked bucket, so that the backlog of small writes drains
+   * and a dump can save them. The new owner never reuses their names.
+   */
+  ObjectStore forInlineBlocks(FileSystem fileSystem) throws IOException {
+    UnownedBucketMarker marker = UnownedBucketMarker.of(fileSystem);
+    if (marker == null || marker.reason() != UnownedBucketMarker.Reason.REVOKED) {
+      return of(fileSystem);
+    }
+    FileSystem.Builder attached = fileSystem.toBuilder();
+    attached.getObjectStoreBuilder().setBucket(marker.bucket());
+    return of(attached.build());
   }
 
   private BucketOwnership ownership(FileSystem fileSystem) throws IOException {

@@ -376,7 +376,7 @@ public final class MetaServer implements AutoCloseable {
         new InlineBlockUploader(
             hosted::all,
             map::activeFileSystems,
-            buckets,
+            buckets::forInlineBlocks,
             () -> reserve.free() < DiskReserve.BYTES,
             maintenanceClock,
             uploadThread);
