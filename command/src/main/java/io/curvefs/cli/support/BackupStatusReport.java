@@ -53,7 +53,7 @@ public final class BackupStatusReport {
         "last backup of '%s': %s (%s)"
             .formatted(
                 status.getFileSystem().getName(),
-                backup.hasNewest() ? text(backup.getAgeSeconds()) + " ago" : "none",
+                backup.hasNewest() ? text(backup.getAgeSeconds()) + " ago" : "none recorded",
                 schedule));
   }
 

@@ -114,7 +114,7 @@ class AutomaticBackupTest {
   @Test
   void backups_run_unattended_are_thinned_and_go_with_the_file_system() throws IOException {
     BucketBackups bucket = create(cluster, "hourly", "--sse=s3");
-    assertThat(cluster.members().out()).contains("last backup of 'hourly': none (every 1h)");
+    assertThat(cluster.members().out()).contains("last backup of 'hourly': none recorded (every 1h)");
     store.putAndWait(
         ObjectKeys.backups(bucket.uuid()) + "20260101T000000.000Z/000000",
         List.of(ByteBuffer.allocate(1)));
