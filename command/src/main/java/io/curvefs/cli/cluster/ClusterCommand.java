@@ -41,7 +41,9 @@ public final class ClusterCommand extends MetaServerRequestCommand {
     }
     ClusterHealthReport verdict = new ClusterHealthReport(view, Instant.now());
     if (json) {
-      JsonOutput.print(ClusterStatusFormatter.toJson(view.servers(), BackupStatusReport.toJson(view.fileSystems())));
+      JsonOutput.print(
+          ClusterStatusFormatter.toJson(
+              view.servers(), BackupStatusReport.toJson(view.fileSystems())));
     } else {
       System.out.println(ClusterStatusFormatter.table(view.servers()));
       view.fileSystems()

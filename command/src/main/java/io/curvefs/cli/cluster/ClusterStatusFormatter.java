@@ -65,7 +65,10 @@ final class ClusterStatusFormatter {
   /** The released format is an array of servers, so the coordinator's leader has the backups. */
   static List<JsonObject> toJson(List<MetaserverStatus> servers, List<JsonObject> backups) {
     return servers.stream()
-        .map(server -> toJson(server).withIf(server.leads().contains(0) && !backups.isEmpty(), "backups", backups))
+        .map(
+            server ->
+                toJson(server)
+                    .withIf(server.leads().contains(0) && !backups.isEmpty(), "backups", backups))
         .toList();
   }
 

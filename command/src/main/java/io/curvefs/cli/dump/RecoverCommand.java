@@ -1,13 +1,9 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.fs.BucketAccessOptions;
-import io.curvefs.proto.HoldChange;
 import io.curvefs.cli.dump.DumpLoader.DetachedFileSystem;
-import io.curvefs.cli.fs.BucketAddressingOption;
+import io.curvefs.cli.fs.BucketAccessOptions;
 import io.curvefs.cli.fs.BucketBackupClient;
-import io.curvefs.cli.fs.BucketCredentialOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
-import io.curvefs.cli.fs.BucketResolver;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
@@ -25,7 +21,6 @@ import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.S3RequestOptions;
@@ -133,7 +128,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     if (fileSystem != null && !dryRun) {
       access.requireUsableByCluster();
     }
-    S3Location location = access.probe(place, headers.appliedTo(BucketOptions.getDefaultInstance()));
+    S3Location location =
+        access.probe(place, headers.appliedTo(BucketOptions.getDefaultInstance()));
     BucketCatalog catalog;
     try (ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS)) {
       catalog = BucketCatalog.read(store, place);
@@ -177,7 +173,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
               .orElseThrow(() -> entry.unreadable(chosen, chosen.error()));
       this.name = newName == null ? entry.name() : newName;
       ObjectStoreConfig given =
-          S3RequestOptions.withOptions(BucketAccessOptions.config(location).setVirtualHost(location.virtualHost()).build(), headers.appliedTo(manifest.getFileSystem().getObjectStore().getOptions()));
+          S3RequestOptions.withOptions(
+              BucketAccessOptions.config(location).setVirtualHost(location.virtualHost()).build(),
+              headers.appliedTo(manifest.getFileSystem().getObjectStore().getOptions()));
       this.config = dryRun ? given : UploadChecksumDetector.probedConfig(given, entry.uuid());
       this.location = dryRun ? location : S3Location.of(config); // a config has no profile
     }
@@ -186,8 +184,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       Path scratch = Files.createTempDirectory("curvefs-recover-");
       try (ShutdownCloser cleanup = new ShutdownCloser()) {
         cleanup.add(() -> DirectoryTrees.remove(scratch));
-        try (ObjectStore store =
-                S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS);
+        try (ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS);
             DumpSnapshotRowStore rows =
                 new DumpSnapshotRowStore(
                     manifest.getFileSystem().getId(),

@@ -70,7 +70,8 @@ public final class BucketAccessOptions {
   /** Returns the location with the region and the addressing style that work from this host. */
   public S3Location probe(S3Prefix url, BucketOptions options) throws IOException {
     BucketResolver resolver = resolver();
-    return resolver.probe(location(url.bucket(), resolver, options), url.prefix(), false, detectsAddressing());
+    return resolver.probe(
+        location(url.bucket(), resolver, options), url.prefix(), false, detectsAddressing());
   }
 
   /** Returns what the cluster stores of a location, except for its addressing style and options. */

@@ -6,7 +6,6 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;

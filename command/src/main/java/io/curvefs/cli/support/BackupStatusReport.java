@@ -1,13 +1,13 @@
 package io.curvefs.cli.support;
 
-import java.util.List;
-import java.util.ArrayList;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.BackupStatus;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.slice.HoldStates;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 
 /** Describes the age of a file system's newest backup, and why backups fail. */
@@ -29,7 +29,8 @@ public final class BackupStatusReport {
     List<JsonObject> backups = new ArrayList<>();
     for (FileSystemStatus status : fileSystems) {
       if (status.hasBackup()) {
-        JsonObject described = new JsonObject().with("file_system", status.getFileSystem().getName());
+        JsonObject described =
+            new JsonObject().with("file_system", status.getFileSystem().getName());
         addTo(described, status);
         backups.add(described);
       }

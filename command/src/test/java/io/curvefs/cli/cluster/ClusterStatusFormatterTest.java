@@ -72,14 +72,16 @@ class ClusterStatusFormatterTest {
         .containsEntry("state", "up")
         .containsEntry("leads", 2);
     assertThat(
-            ClusterStatusFormatter.toJson(List.of(server(true, told().setUpMillis(1).build())), List.of())
+            ClusterStatusFormatter.toJson(
+                    List.of(server(true, told().setUpMillis(1).build())), List.of())
                 .get(0))
         .containsKeys("id", "address", "state", "leads", "groups", "entries_behind")
         .containsKeys("disk_free_bytes", "operations_per_second")
         .containsKeys("zone", "inodes", "leaving")
         .containsEntry("up_seconds", 180L);
     assertThat(
-            ClusterStatusFormatter.toJson(List.of(server(false, told().setUnheard(true).build())), List.of())
+            ClusterStatusFormatter.toJson(
+                    List.of(server(false, told().setUnheard(true).build())), List.of())
                 .get(0))
         .containsEntry("state", "down")
         .containsEntry("down_seconds_min", 180L)

@@ -248,7 +248,9 @@ class JavaFlagsTest {
   void recover_and_load_size_their_heap_from_the_host_like_fsck() {
     long heap = number(flags("", Checkout.CURVEFS, "fsck"), "-Xmx");
     for (String command : List.of("recover", "load")) {
-      assertThat(flags("", Checkout.CURVEFS, command)).contains("-Xmx" + heap + "m").doesNotContain("-XX:TieredStopAtLevel=1");
+      assertThat(flags("", Checkout.CURVEFS, command))
+          .contains("-Xmx" + heap + "m")
+          .doesNotContain("-XX:TieredStopAtLevel=1");
     }
   }
 

@@ -114,7 +114,8 @@ class AutomaticBackupTest {
   @Test
   void backups_run_unattended_are_thinned_and_go_with_the_file_system() throws IOException {
     BucketBackups bucket = create(cluster, "hourly", "--sse=s3");
-    assertThat(cluster.members().out()).contains("last backup of 'hourly': none recorded (every 1h)");
+    assertThat(cluster.members().out())
+        .contains("last backup of 'hourly': none recorded (every 1h)");
     store.putAndWait(
         ObjectKeys.backups(bucket.uuid()) + "20260101T000000.000Z/000000",
         List.of(ByteBuffer.allocate(1)));
@@ -229,7 +230,8 @@ class AutomaticBackupTest {
     assertThat(cluster.members().ok().out()).contains("healthy; the backup of 'denied' failed");
 
     cluster.fs("set", "denied", "--backup-interval=1s").ok();
-    Await.until("an overdue backup", TIMEOUT, () -> info("denied").get("backup_age_seconds").asInt() > 2);
+    Await.until(
+        "an overdue backup", TIMEOUT, () -> info("denied").get("backup_age_seconds").asInt() > 2);
     assertThat(json(cluster.members("--json")).at("/0/backups").values())
         .filteredOn(backup -> backup.get("file_system").asString().equals("denied"))
         .singleElement()

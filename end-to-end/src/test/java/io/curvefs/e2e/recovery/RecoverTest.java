@@ -2,10 +2,6 @@ package io.curvefs.e2e.recovery;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.nio.file.Path;
-import java.nio.file.Files;
-import io.curvefs.e2e.fixture.Concurrently;
-import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
@@ -15,7 +11,10 @@ import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -189,7 +188,11 @@ class RecoverTest {
     InProcessCommand.curvefs("snapshot", "create", before.path("set"), "v1").ok();
     Shell.bash(before.root(), "echo new > set/changed");
     String described = Shell.bash(before.root(), DESCRIBE);
-    String listed = InProcessCommand.curvefs("snapshot", "list", before.path("set"), "--json").ok().out().replace(before.root().toString(), "");
+    String listed =
+        InProcessCommand.curvefs("snapshot", "list", before.path("set"), "--json")
+            .ok()
+            .out()
+            .replace(before.root().toString(), "");
     before.unmount();
     run(old, "fs", "backup", name).ok();
     loseOldCluster();
@@ -200,8 +203,14 @@ class RecoverTest {
     Mount after = next.mount(name, "cache_size=0");
     Path set = after.path("set");
     assertThat(Shell.bash(after.root(), DESCRIBE)).isEqualTo(described);
-    assertThat(InProcessCommand.curvefs("snapshot", "list", set, "--json").ok().out().replace(after.root().toString(), "")).isEqualTo(listed);
-    assertThat(InProcessCommand.curvefs("snapshot", "diff", set, "v1").ok().out()).isEqualTo("M changed\n");
+    assertThat(
+            InProcessCommand.curvefs("snapshot", "list", set, "--json")
+                .ok()
+                .out()
+                .replace(after.root().toString(), ""))
+        .isEqualTo(listed);
+    assertThat(InProcessCommand.curvefs("snapshot", "diff", set, "v1").ok().out())
+        .isEqualTo("M changed\n");
     assertThat(Shell.tryBash(after.root(), "rm set.snapshots/v1/kept").err()).contains("Read-only");
     InProcessCommand.curvefs("snapshot", "delete", set, "v1").ok();
     after.unmount();
@@ -231,8 +240,21 @@ class RecoverTest {
     List<String> backups = backups();
     String oldest = backups.get(backups.size() - 1);
     s3.clearRequests();
-    Path profiles = Files.writeString(old.directory().resolve("aws-config"), "[profile audit]\naws_access_key_id=any\naws_secret_access_key=any\n");
-    Shell.Result dryRun = Shell.run("env", "AWS_CONFIG_FILE=" + profiles, Checkout.CURVEFS, "recover", name, name, "--endpoint=" + s3.endpoint(), "--profile=audit", "--dry-run");
+    Path profiles =
+        Files.writeString(
+            old.directory().resolve("aws-config"),
+            "[profile audit]\naws_access_key_id=any\naws_secret_access_key=any\n");
+    Shell.Result dryRun =
+        Shell.run(
+            "env",
+            "AWS_CONFIG_FILE=" + profiles,
+            Checkout.CURVEFS,
+            "recover",
+            name,
+            name,
+            "--endpoint=" + s3.endpoint(),
+            "--profile=audit",
+            "--dry-run");
     assertThat(dryRun.ok().out()).contains("would recover");
     assertThat(s3.writeRequests()).noneMatch(request -> request.key().contains("probe-"));
 

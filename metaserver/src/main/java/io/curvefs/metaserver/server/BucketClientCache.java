@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
+import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;

@@ -63,7 +63,6 @@ import io.curvefs.proto.SteerReply;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.QueueFullException;
 import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcHandler;
@@ -71,7 +70,6 @@ import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.RpcServer;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.security.SecureRandom;
@@ -82,13 +80,9 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -331,8 +325,7 @@ public final class MetaServer implements AutoCloseable {
                 new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
                 metrics.newBackupMetrics()::update,
                 System::nanoTime,
-                closeOnShutdown(
-                    onDemand("bucket-backup")),
+                closeOnShutdown(onDemand("bucket-backup")),
                 scheduler("backup-schedule", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(
