@@ -33,6 +33,7 @@ public final class ObjectStoreMetrics {
   private final Map<Verb, AttemptCounters> attempts = new EnumMap<>(Verb.class);
   private final LongAdder retries = new LongAdder();
   private final LongAdder reissuedGets = new LongAdder();
+  private final LongAdder throttled = new LongAdder();
   private final LongAdder errors = new LongAdder();
   private final LongAdder bytesSent = new LongAdder();
   private final LongAdder bytesReceived = new LongAdder();
@@ -93,6 +94,15 @@ public final class ObjectStoreMetrics {
 
   public long reissuedGets() {
     return reissuedGets.sum();
+  }
+
+  /** Counts a response that asks the client to slow down. */
+  public void countThrottled() {
+    throttled.increment();
+  }
+
+  public long throttled() {
+    return throttled.sum();
   }
 
   /** Counts a call that failed with an {@link ObjectStoreException}. */

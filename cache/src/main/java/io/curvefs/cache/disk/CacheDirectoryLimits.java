@@ -40,6 +40,7 @@ final class CacheDirectoryLimits {
   private final AtomicLong bytesSinceScan = new AtomicLong();
   private final AtomicInteger filesSinceScan = new AtomicInteger();
   private volatile int otherProcesses;
+  private volatile long lastRoomBytes = Long.MAX_VALUE;
   private volatile boolean warnedOfFileLimit;
 
   /**
@@ -104,7 +105,14 @@ final class CacheDirectoryLimits {
   /** Returns the current size limit. Space that is reserved but not yet written counts as used. */
   long limit() throws IOException {
     long taken = index.bytes() - directory.copies().missingBytes();
-    return Math.min(share(), taken + spareBytes());
+    long room = taken + spareBytes();
+    lastRoomBytes = room;
+    return Math.min(share(), room);
+  }
+
+  /** Like {@link #limit}, with the free space that its last call found. */
+  long lastKnownLimit() {
+    return Math.max(0, Math.min(share(), lastRoomBytes));
   }
 
   private long spareBytes() throws IOException {

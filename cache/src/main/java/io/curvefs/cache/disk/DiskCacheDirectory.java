@@ -62,7 +62,7 @@ final class DiskCacheDirectory implements AutoCloseable {
   private final DiskHangDetector hangDetector;
   private final CircuitBreaker readBreaker;
   private final CircuitBreaker writeBreaker;
-  private final CacheDirectoryLimits limits;
+  final CacheDirectoryLimits limits;
   private final CacheFileWriter writer;
   private final TierWriteQueue queue;
   private final WriterConcurrency concurrency;

@@ -11,6 +11,7 @@ import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.runtime.metrics.ServiceTier;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -50,6 +51,7 @@ public final class DiskTier implements AutoCloseable {
   private final Instant openedAt;
 
   private final CacheTierCounters counters;
+  private final LongAdder readNanos = new LongAdder();
 
   /** Provides the free space of the disk that holds a directory. */
   @FunctionalInterface
@@ -258,6 +260,7 @@ public final class DiskTier implements AutoCloseable {
       return false;
     }
     content.copyTo(offset - from, dst, length);
+    content.traceRead(length, true);
     content.release();
     return true;
   }
@@ -272,8 +275,11 @@ public final class DiskTier implements AutoCloseable {
     for (DiskCacheDirectory store : ranked) {
       if (store.isReadable() && (first || store.mayHave(id))) {
         first = false;
+        long began = System.nanoTime();
         PagedBytes content = store.load(id, from, length);
         if (content != null) {
+          readNanos.add(System.nanoTime() - began);
+          content.setOrigin(ServiceTier.DISK);
           return content;
         }
       }
@@ -429,6 +435,16 @@ public final class DiskTier implements AutoCloseable {
       Thread.currentThread().interrupt();
     }
     return sum;
+  }
+
+  /** Returns the size limit of the directories in service as last computed, without any I/O. */
+  public long lastKnownBytesMax() {
+    return sum(store -> store.isWritable() ? store.limits.lastKnownLimit() : 0);
+  }
+
+  /** Returns the total duration of the hits. */
+  public double readSeconds() {
+    return readNanos.doubleValue() / 1e9;
   }
 
   /** Returns the maximum number of blocks in the directories in service. */

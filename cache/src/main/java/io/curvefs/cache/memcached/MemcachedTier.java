@@ -10,6 +10,8 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
 import io.curvefs.cache.queue.TierWriteQueue;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
@@ -145,6 +147,18 @@ public final class MemcachedTier implements AutoCloseable {
     return (int) servers.all().stream().filter(MemcachedNode::isInService).count();
   }
 
+  public int serverCount() {
+    return servers.all().size();
+  }
+
+  /** Returns the addresses of the servers that are out of service. */
+  public List<String> serversDown() {
+    return servers.all().stream()
+        .filter(node -> !node.isInService())
+        .map(MemcachedNode::toString)
+        .toList();
+  }
+
   private long hashOf(SliceBlockId id) {
     return MemcachedPartLayout.hash(namespace, id);
   }
@@ -165,6 +179,9 @@ public final class MemcachedTier implements AutoCloseable {
   public @Nullable PagedBytes read(SliceBlockId id) throws IOException {
     PagedBytes content = load(id, 0, MemcachedPartLayout.count(id) - 1);
     count(content != null, id.length());
+    if (content != null) {
+      content.setOrigin(ServiceTier.MEMCACHED);
+    }
     return content;
   }
 
@@ -188,6 +205,7 @@ public final class MemcachedTier implements AutoCloseable {
       return 0;
     }
     content.copyTo(offset - first * MemcachedPartLayout.BYTES, dst, length);
+    TierTrace.current().served(ServiceTier.MEMCACHED, length);
     int transferred = content.length();
     content.release();
     return transferred;

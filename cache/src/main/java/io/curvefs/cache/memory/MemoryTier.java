@@ -84,6 +84,7 @@ public final class MemoryTier implements AutoCloseable {
     counters.recordRead(content != null, bytesWanted);
     if (content != null) {
       readAhead.recordConsumed(id, bytesWanted);
+      content.traceRead(bytesWanted, false);
     }
     return content;
   }

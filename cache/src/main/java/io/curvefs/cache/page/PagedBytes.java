@@ -3,6 +3,8 @@ package io.curvefs.cache.page;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import io.curvefs.runtime.io.UnitChecksums;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -40,6 +42,12 @@ public final class PagedBytes {
 
   /** From the download or upload of the content, if any. Set before it is published. */
   private @Nullable UnitChecksums checksums;
+
+  /** The tier that loaded the content. Set before it is published. */
+  private ServiceTier origin = ServiceTier.MEMORY;
+
+  /** How many of the loaded bytes readers have not consumed yet. */
+  private final AtomicInteger unreadBytes = new AtomicInteger();
 
   private PagedBytes(PagePool pool, BufferPage[] pages, int length) {
     this.pool = pool;
@@ -107,6 +115,23 @@ public final class PagedBytes {
     PagedBytes content = adopt(pages, length);
     content.checksums = checksums;
     return content;
+  }
+
+  /** Records the tier that has loaded the content. Call this before publishing it. */
+  public void setOrigin(ServiceTier tier) {
+    origin = tier;
+    unreadBytes.set(length);
+  }
+
+  /**
+   * Charges a read to the tier that loaded the content, until its length has been read, and to
+   * memory afterwards. Otherwise all prefetched data would appear to come from memory.
+   *
+   * @param waited whether the reader waited for the load, which is always charged to that tier
+   */
+  public void traceRead(int bytes, boolean waited) {
+    boolean isUnread = unreadBytes.get() > 0 && unreadBytes.getAndAdd(-bytes) > 0;
+    TierTrace.current().served(waited || isUnread ? origin : ServiceTier.MEMORY, bytes);
   }
 
   /** Bytes of content, 1 or more. */

@@ -6,6 +6,8 @@ import io.curvefs.cache.memcached.DownloadLeases.NoLease;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -62,6 +64,7 @@ final class LocalCacheMissLoader {
     }
     dst.position(dst.limit());
     countLoad(length);
+    TierTrace.current().served(ServiceTier.STORE, length);
   }
 
   /** Returns whether another host was downloading the block and has finished. */
@@ -104,6 +107,7 @@ final class LocalCacheMissLoader {
               scheduler.recordLatency(id, began, System.nanoTime());
             });
     countLoad(id.length());
+    content.setOrigin(ServiceTier.STORE);
     return content;
   }
 

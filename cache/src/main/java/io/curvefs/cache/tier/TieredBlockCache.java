@@ -121,7 +121,9 @@ public final class TieredBlockCache implements BlockCache {
       case BLOCK -> copy(loadOrJoin(id, length), offset, dst);
       case BLOCK_TO_DISK -> {
         if (!readRangeFromDisk(id, offset, dst)) {
-          copy(loadThroughDisk(id), offset, dst);
+          PagedBytes content = loadThroughDisk(id);
+          content.traceRead(length, true);
+          copy(content, offset, dst);
         }
       }
       case RANGE -> {
@@ -160,7 +162,11 @@ public final class TieredBlockCache implements BlockCache {
   /** Waits for a block that another thread is loading; null if none is. */
   private @Nullable PagedBytes findInFlight(SliceBlockId id, int bytesWanted) throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
-    return content == null && flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : content;
+    if (content != null) {
+      content.traceRead(bytesWanted, false);
+      return content;
+    }
+    return flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : null;
   }
 
   /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
@@ -185,6 +191,7 @@ public final class TieredBlockCache implements BlockCache {
   private PagedBytes loadOrJoin(SliceBlockId id, int bytesWanted) throws IOException {
     PagedBytes content = flights.load(id, () -> load(id));
     memory.recordConsumed(id, bytesWanted);
+    content.traceRead(bytesWanted, true);
     return content;
   }
 

@@ -5,8 +5,14 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.activity.JobActivity;
+import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.activity.MountActivity;
+import io.curvefs.client.activity.TierUsage;
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.metrics.ServiceTier;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
@@ -18,40 +24,59 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Breaks down the request latency of a mount from its access log. */
+/** Breaks down the request latency of a mount from its access log, or from its counters by job. */
 @Command(
     name = "profile",
     description = {
       "Break down request latency from an access log or a live mount.",
-      "A mount writes an access log when it is mounted with -o access_log=FILE."
+      "A mount writes an access log when it is mounted with -o access_log=FILE.",
+      "--by job needs none: it shows your own Slurm jobs or your pod, and all jobs to root."
     })
 public final class ProfileCommand implements Callable<Integer> {
   private static final int LIVE_SECONDS = 2;
   private static final String INPUT = "-";
 
+  private enum Grouping {
+    OP,
+    UID,
+    PID,
+    INODE,
+    JOB;
+
+    /** Returns the field of the access log, which has none for the job. */
+    GroupingField field() {
+      return GroupingField.valueOf(name());
+    }
+  }
+
+  /** Prints the table of an interval that has just ended. */
+  private interface IntervalPrinter {
+    void print(Instant begin) throws IOException;
+  }
+
   @Parameters(
       index = "0",
       paramLabel = "FILE|-|DIR",
-      description =
-          "An access log, '-' for standard input, or any directory in a mount that writes"
-              + " an access log.")
+      description = "An access log, '-' for standard input, or any directory in a mount.")
   private String source;
 
   @Option(
       names = "--by",
-      paramLabel = "op|uid|pid|inode",
+      paramLabel = "op|uid|pid|inode|job",
       description = "Field to group requests by. Default: op")
-  private GroupingField by = GroupingField.OP;
+  private Grouping by = Grouping.OP;
 
   @Option(
       names = "--interval",
@@ -80,7 +105,9 @@ public final class ProfileCommand implements Callable<Integer> {
     if ((interval != null && interval < 1) || (count != null && count < 1) || top < 1) {
       throw new IllegalArgumentException("--interval, --count and --top must be at least 1");
     }
-    if (source.equals(INPUT)) {
+    if (by == Grouping.JOB) {
+      followJobs();
+    } else if (source.equals(INPUT)) {
       profileLog(System.in);
     } else if (Files.isDirectory(FileNameCodec.path(source))) {
       follow(MountControlClient.containing(FileNameCodec.path(source)));
@@ -99,7 +126,8 @@ public final class ProfileCommand implements Callable<Integer> {
 
   private void profileLog(InputStream log) throws IOException {
     AccessLogIntervalProfiler series =
-        new AccessLogIntervalProfiler(by, interval == null ? null : Duration.ofSeconds(interval));
+        new AccessLogIntervalProfiler(
+            by.field(), interval == null ? null : Duration.ofSeconds(interval));
     BufferedReader lines = new BufferedReader(new InputStreamReader(log, StandardCharsets.UTF_8));
     for (String line = lines.readLine(); line != null; line = lines.readLine()) {
       series.add(line).ifPresent(part -> show(part.begin(), part.profile()));
@@ -110,18 +138,25 @@ public final class ProfileCommand implements Callable<Integer> {
   private void follow(MountControlClient mount) throws IOException {
     String none = "the mount at %s writes no access log: mount it with -o access_log=FILE";
     Path log = mount.accessLog().orElseThrow(() -> new IOException(none.formatted(mount.root())));
-    int seconds = interval == null ? LIVE_SECONDS : interval;
-    int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
     try (AccessLogTail tail = new AccessLogTail(log)) {
-      InterruptibleRunner.run(() -> follow(mount, tail, seconds, tables));
+      InterruptibleRunner.run(
+          () ->
+              repeat(
+                  mount,
+                  begin -> {
+                    AccessLogAggregator profile = new AccessLogAggregator(by.field());
+                    tail.read(profile::add);
+                    show(begin, profile);
+                  }));
     } catch (FileSystemException e) {
       throw new IOException(
           "cannot read the access log " + log + " of " + mount.root() + ": " + e, e);
     }
   }
 
-  private void follow(MountControlClient mount, AccessLogTail tail, int seconds, int tables)
-      throws IOException {
+  private void repeat(MountControlClient mount, IntervalPrinter printer) throws IOException {
+    int seconds = interval == null ? LIVE_SECONDS : interval;
+    int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
     long next = System.nanoTime();
     // stop when the pipe closes, as with head(1)
     for (int table = 0; table < tables && !System.out.checkError(); table++) {
@@ -129,9 +164,7 @@ public final class ProfileCommand implements Callable<Integer> {
       next += TimeUnit.SECONDS.toNanos(seconds);
       InterruptibleRunner.sleepUntil(next);
       mount.requirePresent();
-      AccessLogAggregator profile = new AccessLogAggregator(by);
-      tail.read(profile::add);
-      show(begin, profile);
+      printer.print(begin);
     }
   }
 
@@ -162,5 +195,90 @@ public final class ProfileCommand implements Callable<Integer> {
       System.err.println(
           "curvefs: skipped " + profile.malformed() + " lines that are not in access log format");
     }
+  }
+
+  private void followJobs() throws IOException {
+    if (!Files.isDirectory(FileNameCodec.path(source))) {
+      throw new IllegalArgumentException(
+          source
+              + " is not a directory, and an access log names no jobs: give --by job a directory in a mount");
+    }
+    MountControlClient mount = MountControlClient.containing(FileNameCodec.path(source));
+    AtomicReference<MountActivity> last = new AtomicReference<>(sample(mount));
+    InterruptibleRunner.run(
+        () ->
+            repeat(
+                mount,
+                begin -> {
+                  MountActivity now = sample(mount);
+                  showJobs(begin, now.jobsSince(last.getAndSet(now)));
+                }));
+  }
+
+  private static MountActivity sample(MountControlClient mount) throws IOException {
+    String old = "the mount at %s is too old to count requests by job: run 'curvefs upgrade' on it";
+    return mount.activity().orElseThrow(() -> new IOException(old.formatted(mount.root())));
+  }
+
+  private void showJobs(Instant begin, List<JobActivity> all) {
+    long requests = all.stream().mapToLong(job -> job.total().requests()).sum();
+    List<JobActivity> jobs =
+        all.stream()
+            .filter(job -> job.total().requests() > 0 || job.inFlight() > 0)
+            .sorted(Comparator.comparingDouble(JobActivity::busySeconds).reversed())
+            .limit(top)
+            .toList();
+    if (json) {
+      intervals.add(
+          new JsonObject()
+              .with("begin", begin.toString())
+              .with("requests", requests)
+              .with("lines", jobs.stream().map(ProfileCommand::toJson).toList()));
+      return;
+    }
+
+    List<String> headings =
+        new ArrayList<>(List.of("JOB", "UID", "COUNT", "READ", "WRITTEN", "BUSY s"));
+    for (ServiceTier tier : ServiceTier.values()) {
+      headings.add(tier + " s");
+    }
+    TextTable table = new TextTable(headings);
+    for (JobActivity job : jobs) {
+      long written = job.tier(ServiceTier.WRITES).bytes();
+      List<Object> cells =
+          new ArrayList<>(
+              List.of(
+                  job.key().label(),
+                  job.key().uid() == JobKey.UNKNOWN_UID ? "-" : job.key().uid(),
+                  job.total().requests(),
+                  ByteSize.text(job.total().bytes() - written),
+                  ByteSize.text(written),
+                  String.format(Locale.ROOT, "%.3f", job.busySeconds())));
+      for (ServiceTier tier : ServiceTier.values()) {
+        cells.add(String.format(Locale.ROOT, "%.3f", job.tier(tier).waitSeconds()));
+      }
+      table.row(cells);
+    }
+    System.out.printf("%s: %d requests%n%s%n", begin, requests, table);
+  }
+
+  private static JsonObject toJson(JobActivity job) {
+    JsonObject tiers = new JsonObject();
+    for (ServiceTier tier : ServiceTier.values()) {
+      TierUsage usage = job.tier(tier);
+      tiers.put(
+          tier.name().toLowerCase(Locale.ROOT),
+          new JsonObject()
+              .with("requests", usage.requests())
+              .with("bytes", usage.bytes())
+              .with("wait_seconds", usage.waitSeconds()));
+    }
+    return new JsonObject()
+        .with("key", job.key().label())
+        .with("uid", job.key().uid())
+        .with("count", job.total().requests())
+        .with("total_seconds", job.total().waitSeconds())
+        .with("busy_seconds", job.busySeconds())
+        .with("tiers", tiers);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.runtime.metrics.TierTrace;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -13,6 +14,7 @@ public final class RpcFutures {
 
   @CanIgnoreReturnValue
   public static <T> T await(CompletableFuture<T> answer) throws ErrorCodeException {
+    long began = System.nanoTime();
     try {
       return answer.get();
     } catch (ExecutionException e) {
@@ -24,6 +26,8 @@ public final class RpcFutures {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new ErrorCodeException(ErrorCode.EINTR);
+    } finally {
+      TierTrace.current().waitedForMetadata(System.nanoTime() - began);
     }
   }
 }

@@ -26,6 +26,11 @@ interface DataPath extends AutoCloseable {
     return List.of();
   }
 
+  /** Returns the addresses of the memcached servers that are out of service. */
+  default List<String> memcachedDown() {
+    return List.of();
+  }
+
   /** Returns the cache tiers that a warmup fills, or null if there are none. */
   @Nullable WarmupCacheAccess tiers();
 

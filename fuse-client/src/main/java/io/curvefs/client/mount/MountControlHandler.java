@@ -1,6 +1,7 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.tree.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
@@ -49,6 +50,7 @@ final class MountControlHandler implements ControlXattrs {
   private final String accessLog;
 
   private final PrometheusMeterRegistry registry;
+  private final ActivitySampler activity;
   private final UploadBacklog backlog;
   private final MountControlAuthorizer authorizer;
   private final ControlXattrs warmup;
@@ -83,6 +85,7 @@ final class MountControlHandler implements ControlXattrs {
       String bucket,
       String accessLog,
       PrometheusMeterRegistry registry,
+      ActivitySampler activity,
       UploadBacklog backlog,
       MountControlAuthorizer authorizer,
       ControlXattrs warmup,
@@ -94,6 +97,7 @@ final class MountControlHandler implements ControlXattrs {
     this.bucket = bucket;
     this.accessLog = accessLog;
     this.registry = registry;
+    this.activity = activity;
     this.backlog = backlog;
     this.authorizer = authorizer;
     this.warmup = warmup;
@@ -130,6 +134,11 @@ final class MountControlHandler implements ControlXattrs {
             .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
         yield ByteString.copyFromUtf8(text.toString());
       }
+      case ACTIVITY, ACTIVITY_OF_DESCENDANTS ->
+          ByteString.copyFrom(
+              activity
+                  .sample(caller.uid(), caller.thread(), name.equals(ACTIVITY_OF_DESCENDANTS))
+                  .encode());
       case METRICS -> {
         ByteString.Output page = ByteString.newOutput();
         try (GZIPOutputStream gzip = new GZIPOutputStream(page)) {

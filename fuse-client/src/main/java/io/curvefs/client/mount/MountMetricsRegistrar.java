@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.TierStatistics;
+import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagePool;
@@ -86,6 +87,7 @@ final class MountMetricsRegistrar {
     requests(objects, Verb.LIST, Snapshot::lists);
     requests(objects, Verb.HEAD, Snapshot::heads);
     counter("curvefs.s3.retries", () -> objects.snapshot().retries());
+    counter("curvefs.s3.throttled", objects::throttled);
     counter("curvefs.s3.reissued", objects::reissuedGets);
     counter("curvefs.s3.errors", () -> objects.snapshot().errors());
     counter("curvefs.s3.outages", objects::outages);
@@ -129,10 +131,17 @@ final class MountMetricsRegistrar {
     counter("curvefs.cache.leases.timeouts", () -> cache.statistics().leases().timeouts());
   }
 
-  /** The capacity of the memcached servers in service. */
+  void register(@Nullable DiskTier disk) {
+    counter("curvefs.cache.disk.read.seconds", () -> disk == null ? 0 : disk.readSeconds());
+    gauge("curvefs.cache.disk.bytes.max", () -> disk == null ? 0 : disk.lastKnownBytesMax());
+  }
+
+  /** The memcached servers, and the capacity of those in service. */
   void register(MemcachedTier memcached) {
     Function<ToLongFunction<MemcachedServerCapacity>, DoubleSupplier> sum =
         bytes -> () -> memcached.capacities().stream().mapToLong(bytes).sum();
+    gauge("curvefs.memcached.servers", memcached::serverCount);
+    gauge("curvefs.memcached.servers.down", () -> memcached.serversDown().size());
     gauge("curvefs.memcached.memory.bytes.max", sum.apply(MemcachedServerCapacity::memoryBytes));
     gauge("curvefs.memcached.ssd.bytes.max", sum.apply(MemcachedServerCapacity::ssdBytes));
     gauge("curvefs.memcached.usable.bytes", sum.apply(MemcachedServerCapacity::usableBytes));

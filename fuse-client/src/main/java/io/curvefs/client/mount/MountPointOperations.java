@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -159,6 +160,30 @@ public final class MountPointOperations {
       Thread.currentThread().interrupt();
       process.destroyForcibly();
       throw new IOException("interrupted", e);
+    }
+  }
+
+  /** Checks that the mount's own directories are not below its mount point. */
+  static void requireOutside(Path mountPoint, MountOptions options) throws IOException {
+    if (options.diskCache().bytesMax() > 0) {
+      requireOutside(mountPoint, options.diskCache().directories(), "cache_dir");
+    }
+    if (options.writeback().enabled()) {
+      requireOutside(mountPoint, List.of(options.writeback().directory()), "writeback_dir");
+    }
+  }
+
+  private static void requireOutside(Path mountPoint, List<Path> directories, String option)
+      throws IOException {
+    for (Path directory : directories) {
+      if (directory.startsWith(mountPoint)) {
+        throw new IOException(
+            "option "
+                + option
+                + "="
+                + directory
+                + " is inside the mount itself: choose another directory");
+      }
     }
   }
 }

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.activity.ActivitySampler;
+import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.UploadBacklog;
@@ -14,6 +16,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.mount.options.EffectiveSettings;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
@@ -32,6 +35,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.metrics.UsableMemory;
@@ -127,7 +131,7 @@ public final class MountProcess implements AutoCloseable {
     MountIdentity inherited = succession.inherited();
     this.mountPoint =
         inherited == null ? MountPointOperations.prepare(mountPoint) : inherited.entry().point();
-    requireOutside(this.mountPoint, options);
+    MountPointOperations.requireOutside(this.mountPoint, options);
     long heapBytes = Runtime.getRuntime().maxMemory();
     long memoryBytes = UsableMemory.bytes();
     warn(listener, OptionWarnings.of(options, heapBytes, memoryBytes));
@@ -205,11 +209,17 @@ public final class MountProcess implements AutoCloseable {
                   budget.transferBytes(),
                   registry));
       TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
+      JobAccounting jobs = new JobAccounting(Path.of("/proc"), System::nanoTime);
       MountControlHandler control =
           new MountControlHandler(
               path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
+              new ActivitySampler(
+                  jobs,
+                  () -> MeterValues.of(registry),
+                  EffectiveSettings.of(options, budget),
+                  path::memcachedDown),
               data.backlog(),
               authorizer,
               warmup,
@@ -247,6 +257,7 @@ public final class MountProcess implements AutoCloseable {
                   options.passed()),
               WallClock.SYSTEM,
               registry,
+              jobs,
               accessLog,
               state,
               succession.connection());
@@ -294,7 +305,7 @@ public final class MountProcess implements AutoCloseable {
    */
   static String rehearse(MountSourceAddress spec, Path mountPoint, MountOptions options)
       throws IOException {
-    requireOutside(mountPoint, options);
+    MountPointOperations.requireOutside(mountPoint, options);
     try (MetaClient meta =
         connect(
             spec,
@@ -394,29 +405,6 @@ public final class MountProcess implements AutoCloseable {
       return meta;
     } catch (ErrorCodeException e) {
       throw clusters.explain(e, spec.servers());
-    }
-  }
-
-  private static void requireOutside(Path mountPoint, MountOptions options) throws IOException {
-    if (options.diskCache().bytesMax() > 0) {
-      requireOutside(mountPoint, options.diskCache().directories(), "cache_dir");
-    }
-    if (options.writeback().enabled()) {
-      requireOutside(mountPoint, List.of(options.writeback().directory()), "writeback_dir");
-    }
-  }
-
-  private static void requireOutside(Path mountPoint, List<Path> directories, String option)
-      throws IOException {
-    for (Path directory : directories) {
-      if (directory.startsWith(mountPoint)) {
-        throw new IOException(
-            "option "
-                + option
-                + "="
-                + directory
-                + " is inside the mount itself: choose another directory");
-      }
     }
   }
 

@@ -196,6 +196,11 @@ final class ObjectDataPath implements DataPath {
   }
 
   @Override
+  public List<String> memcachedDown() {
+    return memcached.serversDown();
+  }
+
+  @Override
   public WarmupCacheAccess tiers() {
     return cache.tiers();
   }
@@ -216,6 +221,7 @@ final class ObjectDataPath implements DataPath {
     statistics.register(objects.metrics());
     statistics.register(cache);
     statistics.register(data.smallWrites(), bucket);
+    statistics.register(disk);
     statistics.register(memcached);
   }
 

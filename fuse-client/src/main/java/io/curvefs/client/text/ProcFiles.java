@@ -27,9 +27,13 @@ public final class ProcFiles {
 
   /** Returns the words of a field of /proc/PID/status; none if it is missing. */
   public static List<String> field(String status, String name) {
-    return lines(status)
-        .filter(line -> line.startsWith(name + ":"))
-        .flatMap(line -> Stream.of(line.split("\\s+", -1)).skip(1))
+    int start = ("\n" + status).indexOf("\n" + name + ":");
+    if (start < 0) {
+      return List.of();
+    }
+    int end = status.indexOf('\n', start);
+    String value = status.substring(start + name.length() + 1, end < 0 ? status.length() : end);
+    return Stream.of(value.replace('\t', ' ').split(" ", -1))
         .filter(word -> !word.isEmpty())
         .toList();
   }

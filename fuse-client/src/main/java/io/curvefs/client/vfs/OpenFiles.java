@@ -12,6 +12,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -239,6 +241,7 @@ final class OpenFiles {
       if (saved != null && !saved.isWritable()) {
         return; // a reader neither waits for the data of writers nor gets their errors
       }
+      TierTrace.current().served(ServiceTier.WRITES, 0);
       boolean wrote = written.getAndSet(false);
       try {
         flush(wrote ? () -> data.flushOnClose(writesSince.get()) : data::flush);

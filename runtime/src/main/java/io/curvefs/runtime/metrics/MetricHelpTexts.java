@@ -32,6 +32,7 @@ final class MetricHelpTexts {
       curvefs.s3.answers Latency of completed object store attempts, successful or not.
       curvefs.s3.reissued GETs that took far longer than their peers and were sent again.
       curvefs.s3.retries Object store attempts that failed and were retried.
+      curvefs.s3.throttled Responses in which the object store asked the mount to slow down.
       curvefs.s3.errors Calls to the object store that failed after all retries.
       curvefs.s3.outages Number of times the object store stopped responding.
       curvefs.s3.outage.seconds Duration of the current object store outage; 0 if there is none.
@@ -41,6 +42,10 @@ final class MetricHelpTexts {
       curvefs.cache.misses Reads that a tier of the block cache could not serve.
       curvefs.cache.bytes.served Bytes served by a tier.
       curvefs.cache.bytes.stored Bytes of blocks written to the disk cache or to memcached.
+      curvefs.cache.disk.read.seconds Total duration of the disk cache's hits.
+      curvefs.cache.disk.bytes.max Size limit of the disk cache, given the free space of its disks.
+      curvefs.memcached.servers Memcached servers that the mount knows.
+      curvefs.memcached.servers.down Memcached servers that are out of service.
       curvefs.memcached.memory.bytes.max Memory of the memcached servers in service.
       curvefs.memcached.ssd.bytes.max SSD space (extstore) of the memcached servers in service.
       curvefs.memcached.usable.bytes File data that fits on the memcached servers in service.

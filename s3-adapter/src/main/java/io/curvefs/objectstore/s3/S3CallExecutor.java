@@ -248,6 +248,9 @@ final class S3CallExecutor {
   /** Counts a retry and returns its delay in nanoseconds, or counts an error and throws it. */
   private long pauseAfter(ObjectStoreException failure, S3RetryPolicy retryPolicy)
       throws ObjectStoreException {
+    if (S3FailureClassifier.isThrottling(failure)) {
+      metrics.countThrottled();
+    }
     try {
       long pauseNanos = retryPolicy.backoffAfter(failure);
       metrics.retry();

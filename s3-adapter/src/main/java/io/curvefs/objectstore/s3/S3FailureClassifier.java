@@ -135,6 +135,12 @@ final class S3FailureClassifier {
     return find(failure, AwsServiceException.class) != null;
   }
 
+  /** Whether the store has asked the client to slow down. */
+  static boolean isThrottling(ObjectStoreException failure) {
+    AwsServiceException response = find(failure, AwsServiceException.class);
+    return response != null && (response.statusCode() == 503 || response.isThrottlingException());
+  }
+
   /** Whether the store rejects path-style addressing. */
   static boolean requiresVirtualHost(ObjectStoreException failure) {
     AwsServiceException response = find(failure, AwsServiceException.class);

@@ -174,6 +174,7 @@ class S3WireTest {
     store.putAndWait("k", body(BLOCK_BYTES));
     assertThat(heads).hasSize(3).allSatisfy(head -> assertThat(head).contains("100-continue"));
     assertThat(store.metrics().snapshot().retries()).isEqualTo(2);
+    assertThat(store.metrics().throttled()).isEqualTo(2);
   }
 
   @Test

@@ -12,6 +12,8 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
@@ -85,11 +87,13 @@ final class ObjectFileReader {
         readExtents(read, offset, dst.duplicate().limit(from + length));
         break;
       } catch (ObjectStoreException e) {
+        TierTrace.current().served(ServiceTier.STORE, 0);
         if (e.kind() != ObjectStoreException.Kind.NOT_FOUND || attempt == ATTEMPTS) {
           throw e;
         }
         chunks.invalidate();
       } catch (ImportedReadException e) {
+        TierTrace.current().served(ServiceTier.STORE, 0);
         chunks.invalidate(); // the file may have been materialized, and its source given up
         if (attempt == ATTEMPTS || needsSlice(e.slice(), offset, length)) {
           throw reported(e);

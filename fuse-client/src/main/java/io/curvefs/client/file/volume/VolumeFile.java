@@ -16,6 +16,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -81,6 +83,7 @@ final class VolumeFile implements FileIo {
     if (length == 0) {
       return 0;
     }
+    TierTrace.current().served(ServiceTier.STORE, length);
     ReadAheadLimits limits =
         new ReadAheadLimits(stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
     ReadAheadPlanner.ReadAheadAdvice advice =

@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.accesslog.AccessRecord;
+import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.NativeCallback;
 import io.curvefs.error.ErrorCode;
@@ -17,13 +18,15 @@ import java.util.Locale;
 final class AccessLoggingFuseCallbacks {
   private final AccessLog log;
   private final LibFuse libFuse;
+  private final JobAccounting jobs;
 
   /** The errno returned for this thread's request; 0 if none. */
   private final ThreadLocal<int[]> errno = ThreadLocal.withInitial(() -> new int[1]);
 
-  AccessLoggingFuseCallbacks(AccessLog log, LibFuse libFuse) {
+  AccessLoggingFuseCallbacks(AccessLog log, LibFuse libFuse, JobAccounting jobs) {
     this.log = log;
     this.libFuse = libFuse;
+    this.jobs = jobs;
   }
 
   /** Records that this thread's request fails with an errno. */
@@ -39,7 +42,7 @@ final class AccessLoggingFuseCallbacks {
       long context = libFuse.fuse_req_ctx(request);
       long uid = Integer.toUnsignedLong(NativeMemory.getInt(context));
       long gid = Integer.toUnsignedLong(NativeMemory.getInt(context + 4));
-      long pid = Integer.toUnsignedLong(NativeMemory.getInt(context + 8));
+      long pid = jobs.processOf((int) uid, NativeMemory.getInt(context + 8));
       int umask = NativeMemory.getInt(context + 12);
       Instant time = Instant.now();
       long begun = System.nanoTime();

@@ -1,7 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.runtime.metrics.LatencyTimers;
+import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.runtime.metrics.TierTrace;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
@@ -16,7 +19,7 @@ final class FuseMetrics {
   private final Counter bytesRead;
   private final Counter bytesWritten;
   private final Counter localOpens;
-  private final ThreadLocal<RequestTiming> running = ThreadLocal.withInitial(RequestTiming::new);
+  private final ThreadLocal<RequestTiming> running;
 
   /** The request that a thread is processing. */
   private static final class RequestTiming {
@@ -24,9 +27,15 @@ final class FuseMetrics {
     @Nullable Timer timer;
 
     long startNanos;
+    final JobAccounting.Recorder job;
+
+    RequestTiming(JobAccounting.Recorder job) {
+      this.job = job;
+    }
   }
 
-  FuseMetrics(MeterRegistry registry) {
+  FuseMetrics(MeterRegistry registry, JobAccounting jobs) {
+    running = ThreadLocal.withInitial(() -> new RequestTiming(jobs.newRecorder()));
     for (FuseOperation place : FuseOperation.values()) {
       operations.put(
           place,
@@ -38,10 +47,51 @@ final class FuseMetrics {
   }
 
   /** Starts timing this thread's request. */
-  void start(FuseOperation operation) {
+  void start(FuseOperation operation, int uid, int thread) {
     RequestTiming own = running.get();
     own.timer = operations.get(operation);
     own.startNanos = System.nanoTime();
+    ServiceTier tier = initialTier(operation);
+    if (tier != null) {
+      own.job.begin(uid, thread, tier, own.startNanos);
+    }
+  }
+
+  /**
+   * Returns null for requests that no job is charged for. Nobody waits for a release, and commands
+   * poll the mount through extended attributes.
+   */
+  private static @Nullable ServiceTier initialTier(FuseOperation operation) {
+    return switch (operation) {
+      case RELEASE, RELEASEDIR, GETXATTR, SETXATTR -> null;
+      case READ -> ServiceTier.MEMORY;
+      case WRITE, FSYNC, FALLOCATE, COPY_FILE_RANGE -> ServiceTier.WRITES;
+      case LOOKUP,
+          GETATTR,
+          SETATTR,
+          READLINK,
+          MKNOD,
+          MKDIR,
+          UNLINK,
+          RMDIR,
+          SYMLINK,
+          RENAME,
+          LINK,
+          OPEN,
+          FLUSH,
+          OPENDIR,
+          READDIR,
+          FSYNCDIR,
+          STATFS,
+          LISTXATTR,
+          REMOVEXATTR,
+          CREATE,
+          GETLK,
+          SETLK,
+          LSEEK,
+          FLOCK ->
+          ServiceTier.METADATA;
+    };
   }
 
   /**
@@ -53,7 +103,9 @@ final class FuseMetrics {
     Timer timer = own.timer;
     if (timer != null) {
       own.timer = null;
-      timer.record(System.nanoTime() - own.startNanos, TimeUnit.NANOSECONDS);
+      long now = System.nanoTime();
+      own.job.end(now);
+      timer.record(now - own.startNanos, TimeUnit.NANOSECONDS);
     }
   }
 
@@ -68,5 +120,6 @@ final class FuseMetrics {
 
   void written(long bytes) {
     bytesWritten.increment((double) bytes);
+    TierTrace.current().served(ServiceTier.WRITES, bytes);
   }
 }

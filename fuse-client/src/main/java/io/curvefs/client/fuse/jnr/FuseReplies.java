@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
@@ -102,6 +103,14 @@ final class FuseReplies {
     this.attributeSeconds = attributeSeconds;
 
     this.negativeSeconds = negativeSeconds;
+  }
+
+  /** Marks the request as started in the metrics. */
+  void startRequest(FuseOperation operation, long request) {
+    long context = libFuse.fuse_req_ctx(request);
+    int uid = NativeMemory.getInt(context);
+    boolean isVisible = seesCallers || uid != CallerCredentials.UNKNOWN;
+    metrics.start(operation, uid, isVisible ? NativeMemory.getInt(context + 8) : 0);
   }
 
   /** Marks the request as done in the metrics. Every reply goes through this method. */

@@ -57,9 +57,8 @@ final class FuseRequestRunner {
 
   /** Runs a request handler, and replies with an errno if it fails. */
   void run(FuseOperation operation, long request, RequestAction work) {
-    metrics.start(operation);
-
     try {
+      replies.startRequest(operation, request);
       work.run();
     } catch (Throwable failure) {
       // No exception may propagate into libfuse, and every request needs a reply.

@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.text.FileNameCodec;
@@ -79,6 +80,7 @@ public final class JnrFuseMount {
       FuseOptions options,
       WallClock clock,
       MeterRegistry registry,
+      JobAccounting jobs,
       @Nullable AccessLog accessLog,
       MountState state,
       FuseConnection connection)
@@ -88,9 +90,9 @@ public final class JnrFuseMount {
     this.connection = connection;
     this.libFuse = load();
     AccessLoggingFuseCallbacks trace =
-        accessLog == null ? null : new AccessLoggingFuseCallbacks(accessLog, libFuse);
+        accessLog == null ? null : new AccessLoggingFuseCallbacks(accessLog, libFuse, jobs);
 
-    FuseMetrics metrics = new FuseMetrics(registry);
+    FuseMetrics metrics = new FuseMetrics(registry, jobs);
     this.replies =
         new FuseReplies(
             libFuse,

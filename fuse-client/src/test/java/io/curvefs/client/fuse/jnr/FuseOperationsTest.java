@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RequestScope;
@@ -71,7 +72,8 @@ class FuseOperationsTest {
 
   @BeforeEach
   void wire() {
-    FuseMetrics metrics = new FuseMetrics(registry);
+    FuseMetrics metrics =
+        new FuseMetrics(registry, new JobAccounting(Path.of("/proc"), System::nanoTime));
     FuseReplies replies = new FuseReplies(libFuse(), 1, 0, metrics, false, errors::add);
     FuseRequestRunner requests = new FuseRequestRunner(mount.vfs, replies, metrics);
     callbacks = new FuseCallbackTable(requests, null);
