@@ -1,5 +1,6 @@
 package io.curvefs.cli.snapshot;
 
+import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.TreeJobHandle;
@@ -39,15 +40,17 @@ public final class SnapshotDiffCommand implements Callable<Integer> {
       description = "Name of another snapshot. Default: the live tree")
   private @Nullable String newer;
 
-  @Mixin private SnapshotJobOptions options;
+  @Mixin private JobOptions options;
 
   @Override
   public Integer call() throws IOException {
+    TreeJobRunner.requireThreads(options.threads());
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
-    TreeRequest.Builder request = options.newRequest();
+    TreeRequest.Builder request = TreeRequest.newBuilder();
     request.getDiffSnapshotBuilder().setSnapshot(source.ticket(older));
     Path other = newer == null ? source.tree() : source.existingSnapshot(newer);
-    try (TreeJobHandle job = TreeJobHandle.start(other, request.build());
+    try (TreeJobHandle job =
+            TreeJobHandle.start(other, request.setThreads(options.threads()).build());
         ProgressLine progress = new ProgressLine()) {
       DiffReport report = new DiffReport(other, options.json(), progress, job::cancel);
       return report.finish(TreeJobRunner.await(job, report));

@@ -1,6 +1,7 @@
 package io.curvefs.cli.snapshot;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
@@ -60,10 +61,11 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
   @Option(names = "--in-place", description = "Roll DIR back instead of creating DST.")
   private boolean inPlace;
 
-  @Mixin private SnapshotJobOptions options;
+  @Mixin private JobOptions options;
 
   @Override
   public Integer call() throws IOException {
+    TreeJobRunner.requireThreads(options.threads());
     if (inPlace == (destination != null)) {
       throw new IllegalArgumentException(
           "give either a new directory DST, or --in-place to roll DIR back");
@@ -90,7 +92,7 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
           "%s is not in the snapshot's mount: choose a path there, or copy %s with 'cp -a'"
               .formatted(FileNameCodec.of(tree), FileNameCodec.of(source.snapshot(name))));
     }
-    TreeRequest.Builder request = options.newRequest();
+    TreeRequest.Builder request = TreeRequest.newBuilder();
     request
         .getRestoreSnapshotBuilder()
         .setSnapshot(ticket)
@@ -110,13 +112,13 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
     }
     return run(
         source.parent(),
-        options.newRequest().setRollBack(rollBack),
+        TreeRequest.newBuilder().setRollBack(rollBack),
         new RestoreReport(name, source.tree(), source.snapshot(savedAs), options.json()));
   }
 
   private int run(Path parent, TreeRequest.Builder request, RestoreReport report)
       throws IOException {
-    TreeJobHandle job = TreeJobHandle.start(parent, request.build());
+    TreeJobHandle job = TreeJobHandle.start(parent, request.setThreads(options.threads()).build());
     try (job) {
       return report.finish(TreeJobRunner.await(job, report));
     } catch (IOException e) {
