@@ -1,5 +1,6 @@
 package io.curvefs.cli.snapshot;
 
+import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
@@ -17,7 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** Deletes snapshots by running one job for each in their mount. */
@@ -44,15 +45,7 @@ public final class SnapshotDeleteCommand implements Callable<Integer> {
       description = "Name of a snapshot.")
   private List<String> names;
 
-  @Option(
-      names = "--threads",
-      paramLabel = "N",
-      defaultValue = "8",
-      description = "Number of directories emptied in parallel. Default: ${DEFAULT-VALUE}")
-  private int threads;
-
-  @Option(names = "--json", description = "Print JSON.")
-  private boolean json;
+  @Mixin private JobOptions options;
 
   private final long begun = System.nanoTime();
   private final ProgressLine progress = new ProgressLine();
@@ -62,10 +55,10 @@ public final class SnapshotDeleteCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
+    TreeJobRunner.requireThreads(options.threads());
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(options.threads());
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
     for (String name : names) {
-      TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
       request
           .getDeleteSnapshotBuilder()
           .setSource(source.name())
@@ -112,14 +105,14 @@ public final class SnapshotDeleteCommand implements Callable<Integer> {
           TerminalEscaper.escape("curvefs: cannot delete snapshot '" + name + "': " + reason));
     } else {
       deleted.add(name);
-      if (!json) {
+      if (!options.json()) {
         System.out.println(TerminalEscaper.escape("deleted snapshot '" + name + "'"));
       }
     }
   }
 
   private void printJson() {
-    if (json) {
+    if (options.json()) {
       JsonOutput.print(
           new JsonObject()
               .with("deleted", deleted)

@@ -2,6 +2,7 @@ package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.EmptyPathCheck;
+import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.NioExceptionMessages;
@@ -24,7 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** Removes trees by running a {@link RemoveJob} in their mount. */
@@ -44,15 +45,7 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
   @Parameters(arity = "1..*", paramLabel = "PATH", description = "File or directory in a mount.")
   private List<String> paths;
 
-  @Option(
-      names = "--threads",
-      paramLabel = "N",
-      defaultValue = "8",
-      description = "Number of directories emptied in parallel. Default: ${DEFAULT-VALUE}")
-  private int threads;
-
-  @Option(names = "--json", description = "Print JSON.")
-  private boolean json;
+  @Mixin private JobOptions options;
 
   private final long begun = System.nanoTime();
   private final ProgressLine progress = new ProgressLine();
@@ -80,10 +73,11 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
 
   @Override
   public Integer call() {
-    TreeJobRunner.requireThreads(threads);
+    TreeJobRunner.requireThreads(options.threads());
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(options.threads());
     for (String path : paths) {
       try {
-        remove(path);
+        remove(path, request);
       } catch (IOException e) {
         totals = totals.plusError();
         String message = String.valueOf(NioExceptionMessages.withReason(e).getMessage());
@@ -95,7 +89,7 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
     return totals.errors == 0 ? 0 : 1;
   }
 
-  private void remove(String path) throws IOException {
+  private void remove(String path, TreeRequest.Builder request) throws IOException {
     String trimmed = path.replaceAll("(?<=.)/+$", "");
     Path entry = resolve(trimmed);
     Path directory = entry.getParent();
@@ -110,8 +104,7 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
     for (Path point : MountTable.mountPointsIn(mount, entry)) {
       tree.addMountPoints(bytes(FileNameCodec.of(point)));
     }
-    TreeRequest request = TreeRequest.newBuilder().setThreads(threads).setRemove(tree).build();
-    try (TreeJobHandle job = TreeJobHandle.start(directory, request)) {
+    try (TreeJobHandle job = TreeJobHandle.start(directory, request.setRemove(tree).build())) {
       TreeStatus last = TreeJobRunner.await(job, listener(trimmed));
       if (last.hasFailure()) {
         throw new IOException(TreeJobHandle.reason(last.getFailure()));
@@ -172,7 +165,7 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
   private void printResult() {
     progress.clear();
     double seconds = (System.nanoTime() - begun) / 1e9;
-    if (json) {
+    if (options.json()) {
       JsonOutput.print(
           new JsonObject()
               .with("files", totals.files)
