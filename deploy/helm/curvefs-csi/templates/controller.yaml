@@ -58,7 +58,7 @@ spec:
           volumeMounts:
             - {name: socket, mountPath: /csi}
         {{- if (.Values.snapshots).enabled }}
-        {{- $image := required "set sidecars.snapshotter, or use --reset-then-reuse-values" .Values.sidecars.snapshotter }}
+        {{- $image := .Values.sidecars.snapshotter | default "registry.k8s.io/sig-storage/csi-snapshotter:v8.2.0" }}
         - name: snapshotter
           {{- include "curvefs.sidecar" (list . $image) | nindent 10 }}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s]

@@ -325,5 +325,14 @@ class HelmChartTest {
             Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}").ok().out())
         .contains("--role=controller", "name: registrar", "maxSurge: 1,", "--handover-wait=21600")
         .doesNotContain("StatefulSet", "--memory", "snapshot");
+
+    String enabled = "snapshots.enabled=true";
+    String upgraded =
+        Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}," + enabled)
+            .ok()
+            .out();
+    assertThat(upgraded).contains("kind: VolumeSnapshotClass", "deletionPolicy: Delete");
+    assertThat(lines(upgraded, "image:"))
+        .containsAll(lines(render("controller", enabled), "image: registry.k8s.io"));
   }
 }
