@@ -97,10 +97,13 @@ public final class CsiControllerService {
         withLockedDirectory(
             handle,
             request.getSecretsMap(),
-            directory ->
-                request.hasVolumeContentSource()
-                    ? directory.createFrom(request.getVolumeContentSource(), quota, copies)
-                    : directory.create(parameters, quota));
+            directory -> {
+              if (!request.hasVolumeContentSource()) {
+                return directory.create(parameters, quota);
+              }
+              locks.protectSource(handle, CsiVolumeCopy.sourceOf(request.getVolumeContentSource()));
+              return directory.createFrom(request.getVolumeContentSource(), quota, copies);
+            });
     if (!fits(capacity == 0 ? Long.MAX_VALUE : capacity, range)) {
       throw new CsiException(
           Status.Code.ALREADY_EXISTS,
@@ -127,7 +130,7 @@ public final class CsiControllerService {
       return;
     }
     try {
-      locks.run(
+      locks.delete(
           handle,
           () -> {
             try (CsiVolumeDirectory directory =

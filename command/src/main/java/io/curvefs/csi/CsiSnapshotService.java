@@ -46,6 +46,7 @@ record CsiSnapshotService(
         locks.call(
             id,
             () -> {
+              locks.protectSource(id, volume);
               try (CsiSession session =
                   new CsiSession(sessions, id.fileSystem(), request.getSecretsMap())) {
                 return new CsiSnapshotStore(session).create(id, volume, copies);
@@ -60,7 +61,7 @@ record CsiSnapshotService(
     CsiException.require(!request.getSnapshotId().isEmpty(), "snapshot_id");
     CsiVolumeHandle id = CsiVolumeHandle.tryParse(request.getSnapshotId());
     if (id != null && CsiSnapshotStore.isDynamic(id)) {
-      locks.run(
+      locks.delete(
           id, () -> ifExists(id.fileSystem(), request.getSecretsMap(), store -> store.delete(id)));
       log.info("{} is deleted", id);
     }

@@ -30,7 +30,11 @@ record CsiSnapshotStore(CsiSession session) {
 
   /** Returns the ID for a name chosen by the orchestrator. */
   static CsiVolumeHandle idOf(String fileSystem, String name) {
-    return idOfEntry(fileSystem, CsiVolumeHandle.directoryName(name) + SnapshotLayout.SUFFIX);
+    CsiVolumeHandle id =
+        idOfEntry(fileSystem, CsiVolumeHandle.directoryName(name) + SnapshotLayout.SUFFIX);
+    return id.isTooLong()
+        ? idOfEntry(fileSystem, CsiVolumeHandle.hashed("", name) + SnapshotLayout.SUFFIX)
+        : id;
   }
 
   private static CsiVolumeHandle idOfEntry(String fileSystem, String entry) {

@@ -28,11 +28,7 @@ final class CsiVolumeCopy {
   CsiVolumeCopy(CsiSession session, CsiVolumeHandle target, VolumeContentSource content)
       throws CsiException {
     this.session = session;
-    this.source =
-        CsiVolumeHandle.parse(
-            content.hasSnapshot()
-                ? content.getSnapshot().getSnapshotId()
-                : content.getVolume().getVolumeId());
+    this.source = sourceOf(content);
     if (!source.fileSystem().equals(target.fileSystem())) {
       throw CsiException.invalid(
           "%s is not in the file system '%s': use a storage class of '%s'"
@@ -42,6 +38,13 @@ final class CsiVolumeCopy {
     this.workName =
         SnapshotLayout.EXCLUDED_PREFIX + CsiVolumeHandle.shortened(target.fileName() + source);
     this.workPath = target.parentPath() + "/" + workName;
+  }
+
+  static CsiVolumeHandle sourceOf(VolumeContentSource content) throws CsiException {
+    return CsiVolumeHandle.parse(
+        content.hasSnapshot()
+            ? content.getSnapshot().getSnapshotId()
+            : content.getVolume().getVolumeId());
   }
 
   CsiVolumeHandle source() {

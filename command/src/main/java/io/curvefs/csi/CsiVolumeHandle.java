@@ -91,7 +91,7 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
     } catch (IllegalArgumentException e) {
       throw CsiException.invalid("parameters fileSystem and directory: " + e.getMessage());
     }
-    if (handle.toString().getBytes(StandardCharsets.UTF_8).length > BYTES_MAX) {
+    if (handle.isTooLong()) {
       throw CsiException.invalid(
           "the id "
               + handle
@@ -124,11 +124,16 @@ record CsiVolumeHandle(String label, String fileSystem, List<String> names) {
     return hashed(names.isEmpty() ? fileSystem : names.get(names.size() - 1), toString());
   }
 
-  private static String hashed(String hint, String text) {
+  /** Returns the start of the hint, a plus sign and a hash of the text. */
+  static String hashed(String hint, String text) {
     String plain = hint.replaceAll("[^A-Za-z0-9]", "-").replaceFirst("^-+", "");
     String hash =
         UUID.nameUUIDFromBytes(text.getBytes(StandardCharsets.UTF_8)).toString().replace("-", "");
     return plain.substring(0, Math.min(plain.length(), KEPT_CHARACTERS)) + "+" + hash;
+  }
+
+  boolean isTooLong() {
+    return toString().getBytes(StandardCharsets.UTF_8).length > BYTES_MAX;
   }
 
   boolean isDynamic() {

@@ -4,7 +4,9 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.grpc.Status;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -18,6 +20,10 @@ final class PerVolumeLock {
 
   @GuardedBy("this")
   private final Set<Object> locked = new HashSet<>();
+
+  /** The source of each locked subject that is being made as a copy. */
+  @GuardedBy("this")
+  private final Map<Object, Object> sources = new HashMap<>();
 
   private final Function<Object, String> progress;
 
@@ -65,9 +71,49 @@ final class PerVolumeLock {
     }
   }
 
+  /**
+   * Waits for the source's current call, which may be deleting it, and then keeps {@link #delete}
+   * from running until the target is unlocked. The caller holds the target's lock.
+   */
+  synchronized void protectSource(Object target, Object source) throws CsiException {
+    if (!source.equals(target)) {
+      awaitUnlocked(source);
+      sources.put(target, source);
+    }
+  }
+
+  /**
+   * Like {@link #run}, for a task that deletes the subject.
+   *
+   * @throws CsiException FAILED_PRECONDITION if it is being copied
+   */
+  void delete(Object subject, LockedAction task) throws IOException {
+    run(
+        subject,
+        () -> {
+          requireUnused(subject);
+          task.run();
+        });
+  }
+
+  private synchronized void requireUnused(Object subject) throws CsiException {
+    for (Map.Entry<Object, Object> copy : sources.entrySet()) {
+      if (copy.getValue().equals(subject)) {
+        throw new CsiException(
+            Status.Code.FAILED_PRECONDITION,
+            subject + " is being copied to " + copy.getKey() + ": try again later");
+      }
+    }
+  }
+
   private synchronized void acquire(Object subject) throws CsiException {
+    awaitUnlocked(subject);
+    locked.add(subject);
+  }
+
+  private synchronized void awaitUnlocked(Object subject) throws CsiException {
     long end = System.nanoTime() + WAIT_MAX.toNanos();
-    while (!locked.add(subject)) {
+    while (locked.contains(subject)) {
       long left = end - System.nanoTime();
       if (left <= 0) {
         throw new CsiException(
@@ -89,6 +135,7 @@ final class PerVolumeLock {
 
   private synchronized void release(Object subject) {
     locked.remove(subject);
+    sources.remove(subject);
     notifyAll();
   }
 }

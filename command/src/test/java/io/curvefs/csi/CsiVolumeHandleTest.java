@@ -70,6 +70,21 @@ class CsiVolumeHandleTest {
   }
 
   @Test
+  void snapshot_ids_fit_the_size_limit_with_any_file_system_name() throws IOException {
+    String name = "snapshot-0f215370-c7ca-3eee-f4ab-7028824d3bc6";
+    for (int length = 1; length <= 63; length++) {
+      String id = CsiSnapshotStore.idOf("f".repeat(length), name).toString();
+      assertThat(id)
+          .hasSizeLessThanOrEqualTo(128)
+          .endsWith(
+              "/"
+                  + (length <= 51 ? name : "+1d3e9b2cfba33afd95bc3a55409323db")
+                  + ".snapshots/data");
+      assertThat(CsiSnapshotStore.isDynamic(CsiVolumeHandle.parse(id))).isTrue();
+    }
+  }
+
+  @Test
   void a_class_cannot_lead_upward_or_make_ids_too_long() {
     assertThatThrownBy(() -> CsiVolumeHandle.dynamic("train", "/k/..", "v"))
         .hasMessageContaining("'..'");

@@ -250,6 +250,10 @@ class CsiSnapshotTest {
     assertThat(find(id)).extracting(Snapshot::getSourceVolumeId).containsExactly(tree);
     assertThat(contents(copy("imported", MIB, ofSnapshot(id)))).isEqualTo(contents(tree));
     assertThat(contents(copy("of-static", MIB, ofVolume(id)))).isEqualTo(contents(tree));
+    for (int version = 2; version <= 4; version++) {
+      InProcessCommand.curvefs("snapshot", "create", path(outer).resolve("set"), "v" + version)
+          .ok();
+    }
     kubelet.delete(outer);
     assertThat(path(outer)).doesNotExist();
   }
@@ -322,6 +326,38 @@ class CsiSnapshotTest {
 
   @Test
   @Tag("long")
+  void a_source_cannot_be_deleted_during_a_copy() {
+    String source = volume("used", DEEP_TREE);
+    cancelDuring(() -> kubelet.snapshot("used", source), ".snapshots/.csi/used.snapshots");
+    assertThat(refusal(() -> kubelet.delete(source))).isEqualTo(Status.Code.FAILED_PRECONDITION);
+    Await.until("the snapshot", SOON, () -> exists(".snapshots/.csi/used.snapshots/data"));
+    String id = kubelet.snapshot("used", source).getSnapshotId();
+
+    cancelDuring(() -> copy("user", MIB, ofSnapshot(id)), "kubernetes/.curvefs-*");
+    assertThatThrownBy(() -> kubelet.deleteSnapshot(id))
+        .hasMessageContainingAll("FAILED_PRECONDITION", "kubernetes/user");
+    Await.until("the volume", SOON, () -> exists("kubernetes/user"));
+    assertThat(contents(copy("user", MIB, ofSnapshot(id)))).isEqualTo(contents(source));
+    kubelet.deleteSnapshot(id);
+    kubelet.delete(source);
+  }
+
+  @Test
+  @Tag("long")
+  void a_partly_deleted_volume_is_not_copied() {
+    String source = volume("deleted", DEEP_TREE + "; touch first");
+    CompletableFuture<Void> deletion = CompletableFuture.runAsync(() -> kubelet.delete(source));
+    Await.until("the first removal", SOON, () -> !Files.exists(path(source).resolve("first")));
+    CompletableFuture<Status.Code> snapshot =
+        CompletableFuture.supplyAsync(() -> refusal(() -> kubelet.snapshot("partial", source)));
+    assertThat(List.of(refusal(() -> copy("partial", MIB, ofVolume(source))), snapshot.join()))
+        .isSubsetOf(Status.Code.NOT_FOUND, Status.Code.ABORTED);
+    deletion.join();
+    assertNoTemporaryTrees();
+  }
+
+  @Test
+  @Tag("long")
   void concurrent_calls_and_their_retries_each_get_one_snapshot() {
     String source = volume("busy", "echo data > file");
     List<CompletableFuture<Snapshot>> calls =
@@ -354,6 +390,7 @@ class CsiSnapshotTest {
 
     claim = kubelet.stage(kubelet.snapshot("mounted", source).getSnapshotId(), "ro");
     kubelet.delete(source);
+    assertThat(path(source)).doesNotExist();
     target = kubelet.publish(claim, true);
     assertThat(node.runPod(target, "ls -A; cat file").ok().out()).isEqualTo("file\ndata\n");
     kubelet.release(claim, target);

@@ -580,7 +580,7 @@ class CsiTest {
                 secrets)
             .ok()
             .out();
-    System.out.println(said.substring(said.lastIndexOf("\nRan ")));
+    System.out.println(said);
     assertThat(said).containsPattern("SUCCESS! -- [5-9]\\d Passed \\| 0 Failed");
   }
 
