@@ -240,7 +240,7 @@ spec:
             - --meta=METASERVERS
           env:
             - {name: CURVEFS_META, value: "METASERVERS"}
-          resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
+          resources: {"requests":{"cpu":"100m","memory":"512Mi"}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}

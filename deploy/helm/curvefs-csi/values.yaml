@@ -93,7 +93,7 @@ controller:
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []
   resources:
-    requests: {cpu: 100m, memory: 256Mi}
+    requests: {cpu: 100m, memory: 512Mi}
 
 # Where the node service and the mounter run.
 node:
