@@ -187,8 +187,8 @@ public final class ViewService {
       }
       holds.cancel(term, fileSystem, hold);
       ErrorCode code = snapshot == null ? ErrorCode.EAGAIN : ErrorCode.VIEW_LOST;
-      if (RpcErrors.isTransient(
-          e)) { // the next attempt pauses nothing until all groups have leaders
+      if (RpcErrors.isTransient(e)) {
+        // The next attempt pauses nothing until all groups have leaders.
         code = ErrorCode.BUSY;
         pause = Duration.ZERO;
       }
