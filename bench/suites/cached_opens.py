@@ -57,6 +57,6 @@ def run(bench: Fixture) -> None:
         for mount in mounts:
             mount.unmount()
     for row, percents in slowdowns.items():
-        bench.record(clusters[0], f"{row}: slowdown", "%", statistics.mean(percents))
+        bench.record(clusters[0], f"{row}: time", "% of baseline", 100 + statistics.mean(percents))
         if len(percents) > 1:
             bench.record(clusters[0], f"{row}: standard error", "%", statistics.stdev(percents) / math.sqrt(len(percents)))

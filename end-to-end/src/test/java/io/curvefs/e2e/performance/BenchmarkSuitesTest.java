@@ -132,6 +132,7 @@ class BenchmarkSuitesTest {
       strings = {
         "authentication",
         "bucket-import",
+        "cached-opens",
         "first-files",
         "lock-profile",
         "maintenance",
