@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.curvefs</groupId>
   <artifactId>curvefs</artifactId>
-  <version>0.1.0-SNAPSHOT</version>
+  <version>${revision}</version>
   <packaging>pom</packaging>
   <name>CurveFS for the JVM</name>
 
@@ -21,6 +21,8 @@
   </modules>
 
   <properties>
+    <!-- The version of CurveFS. libexec/version adds the commit. -->
+    <revision>0.4.0-SNAPSHOT</revision>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>17</maven.compiler.release>
     <!-- The build needs no network once its artifacts are there; reproducible jars. -->
@@ -60,6 +62,7 @@
     <google-java-format.version>1.28.0</google-java-format.version>
 
     <!-- Plugins. -->
+    <clean-plugin.version>3.5.0</clean-plugin.version>
     <compiler-plugin.version>3.14.1</compiler-plugin.version>
     <surefire-plugin.version>3.6.1</surefire-plugin.version>
     <dependency-plugin.version>3.9.0</dependency-plugin.version>

@@ -17,6 +17,17 @@ begin_build() {
   mkdir "$build/classes"
 }
 
+# record_version DIRECTORY : marks a build of a checkout with the version and commit of the sources, which it must match.
+record_version() {
+  local version file=$1/curvefs.version
+  version=$(libexec/version)
+  if [ -w "$1" ] && ! grep -qsxF "$version" "$file"; then
+    echo "$version" > "$file.$$"
+    chmod 644 "$file.$$"
+    mv -f "$file.$$" "$file"
+  fi
+}
+
 # Classes as the JVM keeps them in memory: a process starts in half the time. It does without where this fails.
 archive_classes() {
   local java archive flags

@@ -2,4 +2,6 @@ apiVersion: v2
 name: curvefs-csi
 description: CSI driver that provides CurveFS directories as Kubernetes volumes
 type: application
-version: 0.1.0
+# As in pom.xml. bin/package adds the commit.
+version: 0.4.0-SNAPSHOT
+appVersion: 0.4.0-SNAPSHOT

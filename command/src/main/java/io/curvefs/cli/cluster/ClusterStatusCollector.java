@@ -14,6 +14,7 @@ import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -166,12 +167,15 @@ final class ClusterStatusCollector {
       Map<HostPort, Integer> ids,
       Routing routing,
       Map<Integer, ServerBalance> reportedByCoordinator) {
+    Map<HostPort, ServerStatsReply> replies;
     Map<HostPort, Map<String, Double>> answers;
     Map<HostPort, Map<String, Double>> later;
     Map<HostPort, Set<Integer>> unreachable;
     try (RaftStatsClient counters =
         new RaftStatsClient(List.copyOf(ids.keySet()), client.credentials())) {
-      answers = counters.read(server -> statsTimeout(reportedByCoordinator.get(ids.get(server))));
+      replies =
+          counters.replies(server -> statsTimeout(reportedByCoordinator.get(ids.get(server))));
+      answers = RaftStatsClient.counters(replies);
       if (ids.keySet().stream()
           .anyMatch(address -> !leaderless(address, ids, answers, routing).isEmpty())) {
         LockSupport.parkNanos(LEADER_CHANGE_MAX.toNanos());
@@ -228,7 +232,8 @@ final class ClusterStatusCollector {
                   leaderless,
                   unreachable.getOrDefault(address, Set.of()),
                   isIsolated(address, id, unreachable)),
-              backlog(answer, leads.keySet())));
+              backlog(answer, leads.keySet()),
+              replies.getOrDefault(address, ServerStatsReply.getDefaultInstance()).getVersion()));
     }
     return all;
   }

@@ -21,7 +21,7 @@ final class ClusterStatusFormatter {
     TextTable table =
         new TextTable(
             "ID", "ADDRESS", "ZONE", "STATE", "GROUPS", "LEADS", "OPS/S", "INODES", "FREE",
-            "BEHIND");
+            "BEHIND", "VERSION");
     for (MetaserverStatus server : servers) {
       ServerBalance coordinatorInfo = server.coordinatorInfo();
       boolean answers = server.isResponding();
@@ -39,7 +39,8 @@ final class ClusterStatusFormatter {
               ? Long.toString(coordinatorInfo.getInodes())
               : "",
           server.free() == null ? "" : ByteSize.text(server.free()),
-          answers ? "%.0f".formatted(server.behind()) : "");
+          answers ? "%.0f".formatted(server.behind()) : "",
+          answers && server.version().isEmpty() ? "earlier" : server.version());
     }
     return table;
   }
@@ -87,6 +88,9 @@ final class ClusterStatusFormatter {
       described.put("entries_behind", server.behind());
       described.put("backlog_bytes", server.backlog().bytes());
       described.put("backlog_age_seconds", server.backlog().age().toSeconds());
+      if (!server.version().isEmpty()) {
+        described.put("version", server.version());
+      }
       if (server.free() != null) {
         described.put("disk_free_bytes", server.free());
       }

@@ -96,6 +96,7 @@ record ReportedClusterStatus(
    * @param free free bytes on its data disk; null if not reported
    * @param coordinatorInfo the coordinator's information about it; null if there is none or the
    *     coordinator runs an older version
+   * @param version empty if it is down or older than release 0.4
    */
   record MetaserverStatus(
       int id,
@@ -108,7 +109,8 @@ record ReportedClusterStatus(
       @Nullable Double free,
       @Nullable ServerBalance coordinatorInfo,
       PeerConnectivity links,
-      InlineBacklog backlog) {
+      InlineBacklog backlog,
+      String version) {
     MetaserverStatus {
       leads = Set.copyOf(leads);
     }

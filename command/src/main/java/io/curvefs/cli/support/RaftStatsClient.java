@@ -49,9 +49,19 @@ public final class RaftStatsClient implements AutoCloseable {
 
   /** Returns the counters of each server that responds within its timeout. */
   public Map<HostPort, Map<String, Double>> read(Function<HostPort, Duration> timeouts) {
+    return counters(replies(timeouts));
+  }
+
+  /** Returns the reply of each server that responds within its timeout. */
+  public Map<HostPort, ServerStatsReply> replies(Function<HostPort, Duration> timeouts) {
+    return query(servers, ServerStatsRequest.getDefaultInstance(), timeouts);
+  }
+
+  public static Map<HostPort, Map<String, Double>> counters(
+      Map<HostPort, ServerStatsReply> replies) {
     Map<HostPort, Map<String, Double>> counters = new LinkedHashMap<>();
-    query(servers, ServerStatsRequest.getDefaultInstance(), timeouts)
-        .forEach((server, reply) -> counters.put(server, relevantCounters(reply.getValuesMap())));
+    replies.forEach(
+        (server, reply) -> counters.put(server, relevantCounters(reply.getValuesMap())));
     return counters;
   }
 

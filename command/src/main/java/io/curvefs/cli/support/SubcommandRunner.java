@@ -2,6 +2,7 @@ package io.curvefs.cli.support;
 
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.runtime.metrics.BuildVersion;
 import java.io.BufferedOutputStream;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
@@ -95,8 +96,7 @@ public final class SubcommandRunner {
   }
 
   private static String[] version() {
-    String version = SubcommandRunner.class.getPackage().getImplementationVersion();
-    return new String[] {"curvefs " + (version == null ? "(not packaged)" : version)};
+    return new String[] {"curvefs " + BuildVersion.text()};
   }
 
   /**

@@ -51,7 +51,8 @@ class ClusterHealthReportTest {
         free,
         null,
         CONNECTED,
-        InlineBacklog.NONE);
+        InlineBacklog.NONE,
+        "");
   }
 
   private void up(int id, Integer... leads) {
@@ -67,7 +68,8 @@ class ClusterHealthReportTest {
             70 * GIB,
             ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build(),
             CONNECTED,
-            InlineBacklog.NONE));
+            InlineBacklog.NONE,
+            ""));
   }
 
   private void down(int id, int groups, ServerBalance.Builder told) {
@@ -83,7 +85,8 @@ class ClusterHealthReportTest {
             null,
             told.setServer(id).build(),
             CONNECTED,
-            InlineBacklog.NONE));
+            InlineBacklog.NONE,
+            ""));
   }
 
   private static ServerBalance.Builder silent(long millis) {
@@ -119,7 +122,8 @@ class ClusterHealthReportTest {
             70 * GIB,
             silent(silentMillis).build(),
             links,
-            InlineBacklog.NONE));
+            InlineBacklog.NONE,
+            ""));
   }
 
   @Test
@@ -336,6 +340,7 @@ class ClusterHealthReportTest {
         null,
         null,
         CONNECTED,
-        new InlineBacklog(4096, age));
+        new InlineBacklog(4096, age),
+        "");
   }
 }

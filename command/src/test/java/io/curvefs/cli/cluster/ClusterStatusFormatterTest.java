@@ -23,7 +23,8 @@ class ClusterStatusFormatterTest {
         answers ? 3.0 * (1L << 30) : null,
         told,
         new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false),
-        ReportedClusterStatus.InlineBacklog.NONE);
+        ReportedClusterStatus.InlineBacklog.NONE,
+        "");
   }
 
   private static ServerBalance.Builder told() {
@@ -44,7 +45,8 @@ class ClusterStatusFormatterTest {
             .setInodes(5)
             .build();
     assertThat(row(server(true, up)).split(" {2,}"))
-        .containsExactly("1", "host1:6700", "east", "up 63m", "4", "2", "12", "5", "3.0 GiB", "7");
+        .containsExactly(
+            "1", "host1:6700", "east", "up 63m", "4", "2", "12", "5", "3.0 GiB", "7", "earlier");
     assertThat(row(server(false, told().build()))).contains("down 3m");
     assertThat(row(server(false, told().setUnheard(true).build()))).contains("down over 3m");
     assertThat(

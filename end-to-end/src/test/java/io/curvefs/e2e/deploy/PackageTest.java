@@ -54,7 +54,7 @@ class PackageTest {
         """;
     assertThat(run(UNPACKED + script).ok().out().lines())
         .satisfiesExactly(
-            version -> assertThat(version).startsWith("curvefs "),
+            version -> assertThat(version).matches("curvefs \\d.*[+].+"),
             java -> assertThat(java).endsWith("cli.Curvefs quickstart"));
   }
 
@@ -90,18 +90,19 @@ class PackageTest {
         """
         mkdir lib
         echo old > lib/curvefs-a.jar
+        echo 1.0 > lib/curvefs.version
         bin/activate
         old=$(readlink -f dist/current)
         exec 5< "$old/curvefs-a.jar"
         echo new > replacement && mv replacement lib/curvefs-a.jar
         bin/activate
-        cat "$old/curvefs-a.jar" dist/current/curvefs-a.jar
+        cat "$old/curvefs-a.jar" dist/current/{curvefs-a.jar,curvefs.version}
         exec 5<&-
         bin/activate --off
         ls
         """;
     assertThat(run(UNPACKED + script).ok().out().lines())
-        .containsExactly("old", "new", "bin", "lib", "libexec");
+        .containsExactly("old", "new", "1.0", "bin", "lib", "libexec");
   }
 
   /** needrestart evaluates the file as Perl, after its own defaults. */

@@ -186,6 +186,17 @@ class MetricsTest {
   }
 
   @Test
+  void clients_and_cluster_show_the_version_and_commit() {
+    String version = Shell.run(Checkout.CURVEFS, "--version").ok().out().strip().split(" ", 2)[1];
+    assertThat(version).contains("+");
+    for (String command : List.of("clients", "cluster")) {
+      assertThat(cluster.run(List.of(command)).out()).contains("  " + version);
+      assertThat(cluster.run(List.of(command, "--json")).out())
+          .containsIgnoringWhitespaces("\"version\":\"" + version + "\"");
+    }
+  }
+
+  @Test
   void every_metric_has_a_help_text() throws IOException {
     for (URI endpoint : List.of(endpoint(mount), endpoint(other), cluster.metrics(1))) {
       Set<String> families = Scrape.of(endpoint).families().keySet();

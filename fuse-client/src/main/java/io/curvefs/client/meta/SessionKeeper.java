@@ -18,7 +18,7 @@ import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
-import io.curvefs.runtime.metrics.ProcessLabels;
+import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -158,7 +158,7 @@ final class SessionKeeper implements AutoCloseable {
     this.fileSystem = fileSystem;
     this.token = token;
     this.description =
-        description.toBuilder().setVersion(ProcessLabels.version()).setBucketOptions(true).build();
+        description.toBuilder().setVersion(BuildVersion.text()).setBucketOptions(true).build();
     this.onHeartbeat = onHeartbeat;
     this.thread = thread;
   }

@@ -26,6 +26,7 @@ import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.proto.Target;
+import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -136,6 +137,7 @@ record RequestDispatcher(
                       ServerStatsReply.newBuilder()
                           .putAllValues(metrics.values())
                           .addAllUnreachableServers(servers)
+                          .setVersion(BuildVersion.text())
                           .build(),
                   control);
     };
