@@ -7,7 +7,7 @@ spec:
   storageClassName: ""
   accessModes: [ReadOnlyMany]
   capacity: {storage: 1Ti} # required by Kubernetes, but not enforced
-  mountOptions: [attr_timeout=3600, entry_timeout=3600, open_cache=3600]
+  mountOptions: [immutable]
   csi:
     driver: csi.curvefs.io
     volumeHandle: train/datasets/imagenet

@@ -88,6 +88,10 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
               "the driver sets mount option " + option + " for each volume: omit it");
         }
       }
+      if (options.contains("immutable")) {
+        throw new IllegalArgumentException(
+            "mount option immutable would make all volumes read-only: set it in a volume's mountOptions");
+      }
       CsiVolumeAccess.check(options);
       if (state.toString().contains(",")) {
         throw new IllegalArgumentException("option --state-dir cannot contain a comma");

@@ -148,12 +148,15 @@ class LifeTest {
       unmountBy(dir, "umount", dir);
 
       Path fstab = cluster.directory().resolve("fstab");
-      Files.writeString(fstab, spec + " " + dir + " curvefs " + options + " 0 0\n");
+      Files.writeString(fstab, spec + " " + dir + " curvefs " + options + ",immutable 0 0\n");
       Shell.run("mount", "--fstab", fstab, "-a", "-f", "-v", "-n").ok();
       assertThat(MountTable.at(dir)).as("after a dry run").isEmpty();
       Shell.run("mount", "--fstab", fstab, "-a", "-v", "-n").ok();
       assertThat(dir.resolve("by-mount")).hasContent("by mount");
       assertThat(Shell.run("mount", "--fstab", fstab, "-a").ok().err()).isEmpty(); // it is there
+      assertThat(flags(dir)).contains("ro");
+      Shell.run("mount", "--fstab", fstab, "-o", "remount,noexec", dir).ok();
+      assertThat(flags(dir)).contains("ro", "noexec");
       unmountBy(dir, "fusermount", "-u", dir);
     } finally {
       Files.delete(helper);

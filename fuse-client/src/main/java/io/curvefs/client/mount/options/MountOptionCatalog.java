@@ -143,6 +143,14 @@ final class MountOptionCatalog {
 
   private static final OptionSection METADATA = new OptionSection("Metadata caches");
 
+  static final String IMMUTABLE_SECONDS = "3600";
+
+  static final MountOptionDefinition<Boolean> IMMUTABLE =
+      METADATA.toggle(
+          "immutable",
+          "for a dataset that does not change while it is mounted: implies ro, even with rw, and"
+              + " sets the defaults of attr_timeout, entry_timeout and open_cache to "
+              + IMMUTABLE_SECONDS);
   static final MountOptionDefinition<Duration> ATTR_TIMEOUT =
       METADATA.add(
           "attr_timeout",

@@ -126,6 +126,9 @@ public record MountOptions(
         given.put(name, equals < 0 ? "" : option.substring(equals + 1));
       }
     }
+    if (isOn(MountOptionCatalog.IMMUTABLE, given)) {
+      addImmutableDefaults(given);
+    }
     Path cacheDefault = privileged ? Path.of("/var/cache/curvefs") : home.resolve(".cache/curvefs");
     DiskCacheOptions diskCache = DiskCacheOptions.from(given, cacheDefault);
     MountOptions options =
@@ -175,6 +178,18 @@ public record MountOptions(
       }
     }
     return options;
+  }
+
+  /** {@code rw} does not override these, because mount(8) passes it whenever it sees no ro. */
+  private static void addImmutableDefaults(Map<String, String> given) {
+    if (isOn(MountOptionCatalog.WRITEBACK, given)) {
+      throw new IllegalArgumentException("options immutable and writeback are mutually exclusive");
+    }
+    given.putIfAbsent(MountOptionCatalog.READ_ONLY.name(), "");
+    for (MountOptionDefinition<Duration> timeout :
+        List.of(MountOptionCatalog.ATTR_TIMEOUT, MountOptionCatalog.ENTRY_TIMEOUT, MountOptionCatalog.OPEN_CACHE)) {
+      given.putIfAbsent(timeout.name(), MountOptionCatalog.IMMUTABLE_SECONDS);
+    }
   }
 
   /** Whether mount.curvefs is to run the mount under a supervisor. */
