@@ -57,7 +57,10 @@ record CsiVolumeAccess(boolean readOnly, List<String> options) {
         throw CsiException.invalid("mount options cannot contain control characters");
       }
     }
-    boolean readOnly = isReadOnly(capability.getAccessMode().getMode()) || options.contains("ro") || options.contains("immutable");
+    boolean readOnly =
+        isReadOnly(capability.getAccessMode().getMode())
+            || options.contains("ro")
+            || options.contains("immutable");
     options.removeAll(List.of("ro", "rw"));
     CsiVolumeAccess access = new CsiVolumeAccess(readOnly, List.copyOf(options));
     try {

@@ -59,7 +59,8 @@ class CsiVolumeAccessTest {
 
   @Test
   void an_immutable_volume_is_read_only_on_a_node_with_writeback() throws IOException {
-    CsiVolumeAccess access = access(VolumeCapability.AccessMode.Mode.MULTI_NODE_MULTI_WRITER, "immutable");
+    CsiVolumeAccess access =
+        access(VolumeCapability.AccessMode.Mode.MULTI_NODE_MULTI_WRITER, "immutable");
 
     assertThat(access.mergedWith(List.of("writeback"))).containsExactly("immutable", "ro");
   }

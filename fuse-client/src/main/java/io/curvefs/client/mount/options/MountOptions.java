@@ -187,7 +187,10 @@ public record MountOptions(
     }
     given.putIfAbsent(MountOptionCatalog.READ_ONLY.name(), "");
     for (MountOptionDefinition<Duration> timeout :
-        List.of(MountOptionCatalog.ATTR_TIMEOUT, MountOptionCatalog.ENTRY_TIMEOUT, MountOptionCatalog.OPEN_CACHE)) {
+        List.of(
+            MountOptionCatalog.ATTR_TIMEOUT,
+            MountOptionCatalog.ENTRY_TIMEOUT,
+            MountOptionCatalog.OPEN_CACHE)) {
       given.putIfAbsent(timeout.name(), MountOptionCatalog.IMMUTABLE_SECONDS);
     }
   }
