@@ -13,6 +13,7 @@ import io.curvefs.cli.cluster.BalanceCommand;
 import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
 import io.curvefs.cli.copy.CopyCommand;
+import io.curvefs.cli.doctor.DoctorCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
 import io.curvefs.cli.dump.RecoverCommand;
@@ -79,6 +80,7 @@ import picocli.CommandLine.Command;
       UmountCommand.class,
       UpgradeCommand.class,
       CsiCommand.class,
+      DoctorCommand.class,
       StatsCommand.class,
       ProfileCommand.class,
       WarmupCommand.class,

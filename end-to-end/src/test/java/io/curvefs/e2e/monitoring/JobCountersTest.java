@@ -54,7 +54,7 @@ class JobCountersTest {
   }
 
   private static JobActivity watch(String script) throws IOException {
-    MountActivity before = control.activityOfDescendants().orElseThrow();
+    MountActivity before = control.activityOfSiblings().orElseThrow();
     Shell.bash(mount.root(), script);
     return control.activity().orElseThrow().job(before.caller()).since(before.job(before.caller()));
   }

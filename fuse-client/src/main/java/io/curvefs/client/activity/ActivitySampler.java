@@ -41,9 +41,9 @@ public final class ActivitySampler {
   }
 
   /** Returns what the caller of a pending request may see. */
-  public MountActivity sample(int uid, int thread, boolean watchesDescendants) {
+  public MountActivity sample(int uid, int thread, boolean watchesSiblings) {
     ProcessTable.Entry viewer = accounting.lookUp(uid, thread); // permissions are never cached
-    JobKey own = watchesDescendants ? accounting.watchDescendants(viewer) : viewer.job();
+    JobKey own = watchesSiblings ? accounting.watchSiblings(viewer) : viewer.job();
     Map<String, Double> values = metrics.get();
     long now = accounting.nanoTime.getAsLong();
     Map<JobCounters, List<CallerThread>> threads = collectThreadTimes(viewer, now);

@@ -38,7 +38,7 @@ public final class JobAccounting {
   /** By uid and thread id. */
   private final Map<Long, CallerThread> threads = new ConcurrentHashMap<>();
 
-  /** The time of the last sample, by the id of each process that watches its descendants. */
+  /** The time of the last sample, by the id of each process whose descendants are watched. */
   private final Map<Integer, Long> watchers = new ConcurrentHashMap<>();
 
   /** A lookup can wait for the kernel, which can wait for the request, so it needs a timeout. */
@@ -149,17 +149,19 @@ public final class JobAccounting {
     return ProcessTable.Entry.unknown(user, thread);
   }
 
-  /** Counts a process's descendants separately for a while, if possible, and returns their job. */
-  JobKey watchDescendants(ProcessTable.Entry process) {
+  /** Counts the descendants of a process's parent separately for a while, and returns their job. */
+  JobKey watchSiblings(ProcessTable.Entry process) {
     JobKey job = process.job();
+    int parent = processes.parent(process.pid());
     if (job.sandbox().equals(JobKey.UNKNOWN)
-        || (watchers.size() >= WATCHERS_MAX && !watchers.containsKey(process.pid()))) {
+        || !processes.haveSameUser(process.pid(), parent)
+        || (watchers.size() >= WATCHERS_MAX && !watchers.containsKey(parent))) {
       return job;
     }
-    if (watchers.put(process.pid(), nanoTime.getAsLong()) == null) {
+    if (watchers.put(parent, nanoTime.getAsLong()) == null) {
       watchedNanos = nanoTime.getAsLong();
     }
-    return new JobKey(job.uid(), job.sandbox(), job.slurmJob(), process.pid());
+    return new JobKey(job.uid(), job.sandbox(), job.slurmJob(), parent);
   }
 
   /** Returns a live view, from which the caller may remove threads. */

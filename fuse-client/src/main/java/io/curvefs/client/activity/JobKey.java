@@ -9,8 +9,8 @@ import java.util.List;
  * @param uid the user, as the mount sees it; {@link #UNKNOWN_UID} if it is unknown
  * @param sandbox "pod UID", "container ID" or {@link #UNKNOWN}; empty on the host
  * @param slurmJob the id of the Slurm job; empty if there is none
- * @param watcher the process whose descendants these are, if it has asked to count them separately;
- *     otherwise 0
+ * @param watcher the process whose descendants these are, if they are counted separately; otherwise
+ *     0
  */
 public record JobKey(long uid, String sandbox, String slurmJob, int watcher) {
   public static final long UNKNOWN_UID = 0xFFFF_FFFFL;

@@ -27,7 +27,7 @@ import tools.jackson.databind.json.JsonMapper;
  * @param cpu the limit of the mount's own process
  * @param tiers the sum over all jobs, including those that the caller may not see
  * @param inFlight the requests of all jobs that are in flight now
- * @param caller the caller's job, or that of its descendants if it watches them
+ * @param caller the caller's job, or that of its siblings if it watches them
  * @param jobs the jobs that the caller may see
  */
 public record MountActivity(

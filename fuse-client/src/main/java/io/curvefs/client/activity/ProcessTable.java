@@ -101,13 +101,24 @@ final class ProcessTable {
     return cgroups.limit(read("self", "cgroup"), allowedCores(read("self", "status")));
   }
 
+  /** Returns 0 if the process has exited, or its parent is outside this pid namespace. */
+  int parent(int pid) {
+    return number(read(Integer.toString(pid), "status"), "PPid");
+  }
+
+  boolean haveSameUser(int pid, int other) {
+    List<String> uids = ProcFiles.field(read(Integer.toString(pid), "status"), "Uid");
+    return !uids.isEmpty()
+        && uids.equals(ProcFiles.field(read(Integer.toString(other), "status"), "Uid"));
+  }
+
   private int nearestAncestor(String status, Set<Integer> candidates) {
     int parent = number(status, "PPid");
     for (int i = 0; i < ANCESTORS_MAX && parent != 0; i++) {
       if (candidates.contains(parent)) {
         return parent;
       }
-      parent = number(read(Integer.toString(parent), "status"), "PPid");
+      parent = parent(parent);
     }
     return 0;
   }

@@ -155,10 +155,10 @@ public final class MountControlClient {
 
   /**
    * Like {@link #activity}. For the next minute, the mount also counts the descendants of this
-   * process as a job of their own, which {@link MountActivity#caller} names.
+   * process's parent as a job of their own, which {@link MountActivity#caller} names.
    */
-  public Optional<MountActivity> activityOfDescendants() throws IOException {
-    return sample(MountControlHandler.ACTIVITY_OF_DESCENDANTS);
+  public Optional<MountActivity> activityOfSiblings() throws IOException {
+    return sample(MountControlHandler.ACTIVITY_OF_SIBLINGS);
   }
 
   private Optional<MountActivity> sample(String name) throws IOException {

@@ -134,10 +134,10 @@ final class MountControlHandler implements ControlXattrs {
             .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
         yield ByteString.copyFromUtf8(text.toString());
       }
-      case ACTIVITY, ACTIVITY_OF_DESCENDANTS ->
+      case ACTIVITY, ACTIVITY_OF_SIBLINGS ->
           ByteString.copyFrom(
               activity
-                  .sample(caller.uid(), caller.thread(), name.equals(ACTIVITY_OF_DESCENDANTS))
+                  .sample(caller.uid(), caller.thread(), name.equals(ACTIVITY_OF_SIBLINGS))
                   .encode());
       case METRICS -> {
         ByteString.Output page = ByteString.newOutput();

@@ -37,8 +37,8 @@ public interface ControlXattrs {
    */
   String ACTIVITY = "system.curvefs.activity";
 
-  /** Like {@link #ACTIVITY}, and makes the mount count the caller's descendants separately. */
-  String ACTIVITY_OF_DESCENDANTS = ACTIVITY + ".descendants";
+  /** Like {@link #ACTIVITY}, and counts the descendants of the caller's parent separately. */
+  String ACTIVITY_OF_SIBLINGS = ACTIVITY + ".siblings";
 
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {

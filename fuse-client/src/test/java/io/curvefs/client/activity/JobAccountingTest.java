@@ -164,16 +164,24 @@ class JobAccountingTest {
   }
 
   @Test
-  void running_descendants_of_a_watcher_become_a_job_of_their_own() throws IOException {
+  void running_descendants_of_the_samplers_parent_become_a_job_of_their_own() throws IOException {
     process(10, 1, "0::/");
     process(11, 10, "0::/");
     process(12, 11, "0::/");
     request(7, 12);
-    JobKey command = sampler.sample(7, 10, true).caller();
+    process(13, 10, "0::/");
+    JobKey command = sampler.sample(7, 13, true).caller();
     request(7, 12);
     request(7, 10);
     request(7, ROOT_SHELL);
     assertThat(sample().job(command).total().requests()).isEqualTo(1);
+  }
+
+  @Test
+  void the_descendants_of_another_users_process_cannot_be_watched() throws IOException {
+    write("10/status", "Uid:\t0\t0\t0\t0");
+    process(11, 10, "0::/");
+    assertThat(sampler.sample(7, 11, true).caller().watcher()).isZero();
   }
 
   @Test

@@ -1,0 +1,70 @@
+package io.curvefs.cli.doctor;
+
+import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.client.activity.JobActivity;
+import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.activity.ThreadTimes;
+import io.curvefs.client.activity.TierUsage;
+import io.curvefs.runtime.metrics.ServiceTier;
+import java.util.Map;
+
+/** The sums of one job over the intervals of a run. */
+final class JobTotals {
+  final JobKey key;
+  final Map<ServiceTier, TierUsage> tiers = TierUsage.byTier(tier -> TierUsage.NONE);
+  CpuLimit cpu = CpuLimit.UNKNOWN;
+
+  /** The times of an average thread, which can be compared with the length of the run. */
+  ThreadTimes perThread = ThreadTimes.NONE;
+
+  private double activeSeconds;
+  private double threadSeconds;
+
+  JobTotals(JobKey key) {
+    this.key = key;
+  }
+
+  /** Adds the increase of the job's counters in one interval. */
+  void add(JobActivity increase, double seconds) {
+    tiers.replaceAll((tier, sum) -> sum.plus(increase.tier(tier)));
+    cpu = sum(cpu, increase.cpu());
+    ThreadTimes times = increase.threadTimes();
+    // Threads that have exited show only in the overlap of their waits.
+    double overlap = times.waitSeconds() / Math.max(increase.busySeconds(), seconds / 100);
+    double threads = Math.max(1, Math.max(increase.threads(), overlap));
+    double running = Math.min(seconds, times.cpuSeconds() / threads);
+    double queued = Math.min(seconds - running, times.runQueueSeconds() / threads);
+    // A thread is not blocked by the requests that the kernel reads ahead while it computes.
+    double blocked = Math.min(seconds - running - queued, times.waitSeconds() / threads);
+    perThread = perThread.plus(new ThreadTimes(blocked, running, queued));
+    if (increase.busySeconds() > 0) {
+      activeSeconds += seconds;
+      threadSeconds += threads * seconds;
+    }
+  }
+
+  /** Adds up the counters, and keeps the last known limit. */
+  static CpuLimit sum(CpuLimit sum, CpuLimit increase) {
+    CpuLimit limit = increase.allowedCores() == 0 ? sum : increase;
+    return new CpuLimit(
+        limit.allowedCores(),
+        limit.cgroup(),
+        limit.quotaCores(),
+        sum.periods() + increase.periods(),
+        sum.throttledPeriods() + increase.throttledPeriods(),
+        sum.throttledSeconds() + increase.throttledSeconds());
+  }
+
+  /** Returns the mean number of threads while the job used the mount. */
+  double threads() {
+    return activeSeconds > 0 ? threadSeconds / activeSeconds : 0;
+  }
+
+  TierUsage tier(ServiceTier tier) {
+    return tiers.getOrDefault(tier, TierUsage.NONE);
+  }
+
+  TierUsage total() {
+    return tiers.values().stream().reduce(TierUsage.NONE, TierUsage::plus);
+  }
+}

@@ -1,0 +1,120 @@
+package io.curvefs.cli.doctor;
+
+import io.curvefs.cli.doctor.DoctorReport.Interval;
+import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.client.activity.JobActivity;
+import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.activity.MountActivity;
+import io.curvefs.client.activity.TierUsage;
+import io.curvefs.runtime.metrics.ServiceTier;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** The sums of a run's samples. Its size does not depend on the length of the run. */
+final class Observation {
+  static final int JOBS_MAX = 256;
+
+  private static final Comparator<JobTotals> BY_WAIT =
+      Comparator.comparingDouble(job -> job.perThread.waitSeconds());
+
+  final Timeline timeline = new Timeline();
+  MountActivity last;
+  double seconds;
+  int restarts;
+  CpuLimit mountCpu = CpuLimit.UNKNOWN;
+
+  /** The requests of all jobs, visible or not. */
+  TierUsage mountTotal = TierUsage.NONE;
+
+  /** From the last sample that had any. */
+  List<String> memcachedDown = List.of();
+
+  private final Map<JobKey, JobTotals> jobs = new HashMap<>();
+  private final Map<String, Double> increases = new HashMap<>();
+  private final Map<String, Double> peaks = new HashMap<>();
+  private boolean wasStalled;
+
+  Observation(MountActivity first) {
+    last = first;
+  }
+
+  /** Adds a sample that was taken {@code elapsed} seconds after the previous one. */
+  void add(MountActivity sample, double elapsed) {
+    boolean restarted = sample.restartedSince(last);
+    restarts += restarted ? 1 : 0;
+    Map<String, Double> before = restarted ? Map.of() : last.metrics();
+    sample
+        .metrics()
+        .forEach(
+            (name, value) -> {
+              increases.merge(
+                  name, Math.max(0, value - before.getOrDefault(name, 0.0)), Double::sum);
+              peaks.merge(name, value, Math::max);
+            });
+    mountCpu = JobTotals.sum(mountCpu, sample.cpu().since(last.cpu()));
+    if (!sample.memcachedDown().isEmpty()) {
+      memcachedDown = sample.memcachedDown();
+    }
+    addJobs(sample, elapsed);
+
+    Map<ServiceTier, TierUsage> tiers =
+        TierUsage.byTier(
+            tier -> sample.tier(tier).since(restarted ? TierUsage.NONE : last.tier(tier)));
+    TierUsage total = tiers.values().stream().reduce(TierUsage.NONE, TierUsage::plus);
+    mountTotal = mountTotal.plus(total);
+    // A request's time is counted when it completes, so only the gauge is right around a stall.
+    boolean stalled = total.requests() == 0 || wasStalled;
+    wasStalled = total.requests() == 0 && sample.inFlight() > 0;
+    timeline.add(
+        new Interval(
+            seconds, elapsed, tiers, stalled ? sample.inFlight() : total.waitSeconds() / elapsed));
+    seconds += elapsed;
+    last = sample;
+  }
+
+  private void addJobs(MountActivity sample, double elapsed) {
+    for (JobActivity job : sample.jobsSince(last)) {
+      if (job.busySeconds() > 0 || job.total().requests() > 0 || jobs.containsKey(job.key())) {
+        jobs.computeIfAbsent(job.key(), JobTotals::new).add(job, elapsed);
+      }
+    }
+    jobs().stream()
+        .skip(JOBS_MAX)
+        .map(job -> job.key)
+        .filter(key -> !key.equals(sample.caller()))
+        .forEach(jobs::remove);
+  }
+
+  /** Returns the jobs that used the mount, the longest waiting time first. */
+  List<JobTotals> jobs() {
+    return jobs.values().stream().sorted(BY_WAIT.reversed()).toList();
+  }
+
+  /** Returns the increase of a counter, summed over its tags unless the name has one. */
+  double increase(String counter) {
+    return sum(increases, counter);
+  }
+
+  double peak(String gauge) {
+    return peaks.getOrDefault(gauge, 0.0);
+  }
+
+  /** Returns a numeric mount option; 0 if it is unknown or not set. */
+  double setting(String name) {
+    String value = last.settings().getOrDefault(name, "");
+    return value.matches("\\d+(\\.\\d+)?") ? Double.parseDouble(value) : 0;
+  }
+
+  boolean isOn(String option) {
+    return Boolean.parseBoolean(last.settings().get(option));
+  }
+
+  static double sum(Map<String, Double> metrics, String name) {
+    return metrics.entrySet().stream()
+        .filter(metric -> metric.getKey().equals(name) || metric.getKey().startsWith(name + "{"))
+        .mapToDouble(Map.Entry::getValue)
+        .sum();
+  }
+}

@@ -1,0 +1,375 @@
+package io.curvefs.cli.doctor;
+
+import static io.curvefs.cli.doctor.ReportText.latency;
+import static io.curvefs.cli.doctor.ReportText.percent;
+
+import io.curvefs.cli.doctor.DoctorReport.Finding;
+import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.client.activity.ThreadTimes;
+import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.ShellQuoter;
+import io.curvefs.runtime.metrics.ServiceTier;
+import java.util.List;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/** The rules that turn the figures of a job into findings; see docs/using/doctor.md. Pure. */
+final class Rules {
+  private static final double WAITING_SHARE_MIN = 0.5;
+
+  /** A tier is a cause if it has this share of the job's request time. */
+  private static final double TIER_SHARE_MIN = 0.3;
+
+  private static final double CPU_STARVED_SHARE_MIN = 0.25;
+  private static final double THROTTLED_REQUEST_SHARE_MIN = 0.02;
+
+  /** A size, rate or number of cores counts as used up from this share. */
+  private static final double FULL_SHARE = 0.8;
+
+  private static final int ENOUGH_READERS = 16;
+  private static final int ENOUGH_GETS = 32;
+
+  /** Any SSD is faster than this latency plus the transfer at this rate. */
+  private static final double DISK_SECONDS_MAX = 0.003;
+
+  private static final double DISK_BYTES_PER_SECOND_MIN = 100e6;
+
+  private final Observation run;
+  private final JobTotals job;
+  private final String warmup;
+
+  private record Rule(boolean applies, Supplier<Finding> finding) {}
+
+  Rules(Observation run, JobTotals job, String path) {
+    this.run = run;
+    this.job = job;
+    this.warmup = "curvefs warmup add " + ShellQuoter.quote(path);
+  }
+
+  /** Returns the findings of the first group that has any: it explains those of the later ones. */
+  List<Finding> findings() {
+    boolean store = waitsFor(ServiceTier.STORE);
+    boolean mountCpu = isStorageBound() && isMountOutOfCpu();
+    boolean slowDisk = waitsFor(ServiceTier.DISK) && isDiskSlow();
+    List<Rule> causes =
+        List.of(
+            new Rule(isStorageBound() && run.peak("curvefs.s3.outage.seconds") > 0, this::outage),
+            new Rule((store || waitsFor(ServiceTier.WRITES)) && isThrottled(), this::throttling),
+            new Rule(store && isAtDownloadLimit(), this::downloadLimit),
+            new Rule(!run.memcachedDown.isEmpty(), this::memcachedDown),
+            new Rule(mountCpu, this::mountCpuLimit),
+            new Rule(!mountCpu && isJobOutOfCpu(), this::jobCpuLimit),
+            new Rule(store && isCacheFull(), this::cacheTooSmall),
+            new Rule(slowDisk && !mountCpu, this::slowCacheDisk));
+    List<Rule> symptoms =
+        List.of(
+            new Rule(store, hasFewReaders() ? this::fewReaders : this::coldReads),
+            new Rule(waitsFor(ServiceTier.MEMCACHED), this::memcachedReads),
+            new Rule(waitsFor(ServiceTier.METADATA), this::slowMetadata),
+            new Rule(waitsFor(ServiceTier.WRITES), this::slowWrites),
+            new Rule(waitsFor(ServiceTier.MEMORY, ServiceTier.DISK), this::cachedReads),
+            new Rule(isStorageBound() && isStalled(), this::stalled));
+    List<Finding> found = apply(causes);
+    return found.isEmpty() ? apply(symptoms) : found;
+  }
+
+  private static List<Finding> apply(List<Rule> rules) {
+    return rules.stream().filter(Rule::applies).map(rule -> rule.finding().get()).toList();
+  }
+
+  boolean isStorageBound() {
+    ThreadTimes times = job.perThread;
+    // A mount without CPU time leaves requests in the kernel's queue, where it cannot time them.
+    boolean waitsInKernel =
+        isMountOutOfCpu() && job.total().requests() > run.mountTotal.requests() / 2;
+    double waiting =
+        waitsInKernel
+            ? run.seconds - times.cpuSeconds() - times.runQueueSeconds()
+            : times.waitSeconds();
+    return waiting >= WAITING_SHARE_MIN * run.seconds;
+  }
+
+  private boolean waitsFor(ServiceTier... tiers) {
+    double seconds = Stream.of(tiers).mapToDouble(tier -> job.tier(tier).waitSeconds()).sum();
+    return isStorageBound() && !isStalled() && seconds > TIER_SHARE_MIN * job.total().waitSeconds();
+  }
+
+  /** Whether most of the waiting was for requests that have not completed. */
+  private boolean isStalled() {
+    return run.last.job(job.key).inFlight() > 0
+        && job.total().waitSeconds() < job.perThread.waitSeconds() / 2;
+  }
+
+  private Finding stalled() {
+    return new Finding(
+        "stalled",
+        "Requests do not complete",
+        "Requests still waiting at the end: %d.".formatted(run.last.job(job.key).inFlight()),
+        "Check the metaservers with 'curvefs cluster'. The mount's log names what it waits for.");
+  }
+
+  private Finding outage() {
+    return new Finding(
+        "store_outage",
+        "The object store was unreachable",
+        "It did not respond for %.0f s.".formatted(run.peak("curvefs.s3.outage.seconds")),
+        "Check the store and the network; the mount's log has the error. The job continues when the store is back.");
+  }
+
+  private boolean isThrottled() {
+    return run.increase("curvefs.s3.throttled")
+        > THROTTLED_REQUEST_SHARE_MIN * run.increase("curvefs.s3.requests");
+  }
+
+  private Finding throttling() {
+    return new Finding(
+        "store_throttling",
+        "The object store is throttling requests",
+        "It answered %.0f of %.0f requests with HTTP 429 or 503."
+            .formatted(run.increase("curvefs.s3.throttled"), run.increase("curvefs.s3.requests")),
+        "Raise the store's request limit, share downloads between hosts with 'curvefs cachecluster', or cache the data before the job: "
+            + warmup);
+  }
+
+  private double downloadRate() {
+    return run.increase("curvefs.s3.bytes.received") / run.seconds;
+  }
+
+  private boolean isAtDownloadLimit() {
+    return reaches(downloadRate(), run.setting("download_limit"));
+  }
+
+  private Finding downloadLimit() {
+    return new Finding(
+        "download_limit",
+        "The mount is at its download limit",
+        "It downloaded %s/s, and may download %s/s."
+            .formatted(ByteSize.text(downloadRate()), ByteSize.text(run.setting("download_limit"))),
+        "Raise the mount option download_limit, or cache the data before the job: " + warmup);
+  }
+
+  private Finding memcachedDown() {
+    return new Finding(
+        "memcached_down",
+        "A memcached server is down",
+        "Out of service: %s (%.0f of %.0f). %s"
+            .formatted(
+                String.join(", ", run.memcachedDown),
+                run.peak("curvefs.memcached.servers.down"),
+                run.peak("curvefs.memcached.servers"),
+                storeReads()),
+        "Restart the server, or remove it with 'curvefs cachecluster remove-server'.");
+  }
+
+  private double mountCores() {
+    return run.increase("process.cpu.seconds") / run.seconds;
+  }
+
+  private boolean isMountOutOfCpu() {
+    CpuLimit cpu = run.mountCpu;
+    // In a shared cgroup, it may be the job that uses up the quota.
+    boolean isShared = cpu.cgroup().equals(job.cpu.cgroup());
+    return (exhaustsQuota(cpu) && (!isShared || mountCores() >= cpu.quotaCores() / 2))
+        || reaches(mountCores(), cpu.allowedCores());
+  }
+
+  private Finding mountCpuLimit() {
+    return new Finding(
+        "mount_cpu_limit",
+        "The mount is at its CPU limit",
+        "It used %.2f cores. %s".formatted(mountCores(), describe(run.mountCpu)),
+        "Give the mount's process more CPU: CPUQuota of its systemd unit, resources.limits.cpu of the mounter pod, or --cpus-per-task if a Slurm job mounts it.");
+  }
+
+  private boolean isJobOutOfCpu() {
+    int allowed = job.cpu.allowedCores();
+    boolean fillsCpuset =
+        allowed < run.mountCpu.allowedCores()
+            && reaches(job.perThread.cpuSeconds() * job.threads() / run.seconds, allowed);
+    return job.perThread.runQueueSeconds() >= CPU_STARVED_SHARE_MIN * run.seconds
+        && (exhaustsQuota(job.cpu) || fillsCpuset);
+  }
+
+  private Finding jobCpuLimit() {
+    return new Finding(
+        "job_cpu_limit",
+        "The job is at its CPU limit",
+        "Its threads waited for a core for %s of the time. %s"
+            .formatted(percent(job.perThread.runQueueSeconds(), run.seconds), describe(job.cpu)),
+        "Give the job more CPU: --cpus-per-task in Slurm, resources.limits.cpu in Kubernetes, or --cpus in Docker.");
+  }
+
+  private static boolean exhaustsQuota(CpuLimit cpu) {
+    return (double) cpu.throttledPeriods() > CPU_STARVED_SHARE_MIN * (double) cpu.periods();
+  }
+
+  private static String describe(CpuLimit cpu) {
+    return exhaustsQuota(cpu)
+        ? "Its cgroup used up its quota of %.2f cores in %d of %d periods."
+            .formatted(cpu.quotaCores(), cpu.throttledPeriods(), cpu.periods())
+        : "It may run on %d of the host's cores.".formatted(cpu.allowedCores());
+  }
+
+  private double cacheBytesMax() {
+    return run.peak("curvefs.cache.disk.bytes.max");
+  }
+
+  private double displacedBlocks() {
+    return run.increase("curvefs.cache.evictions{tier=disk}")
+        + run.increase("curvefs.cache.drops{tier=disk}");
+  }
+
+  private boolean isAtCacheFiles() {
+    return reaches(run.peak("curvefs.cache.blocks{tier=disk}"), run.setting("cache_files"));
+  }
+
+  private boolean isCacheFull() {
+    return run.setting("cache_size") > 0
+        && displacedBlocks() > 0
+        && (isAtCacheFiles()
+            || run.peak("curvefs.cache.bytes{tier=disk}") >= FULL_SHARE * cacheBytesMax());
+  }
+
+  private Finding cacheTooSmall() {
+    String limit = ByteSize.text(cacheBytesMax());
+    String fix =
+        "Set the mount option cache_size above the size of the dataset, which 'curvefs summary' shows.";
+    if (isAtCacheFiles()) {
+      limit = "%.0f blocks".formatted(run.setting("cache_files"));
+      fix = "Set the mount option cache_files above the number of blocks in the dataset.";
+    } else if (!reaches(cacheBytesMax(), run.setting("cache_size"))) {
+      fix =
+          "A full or failed disk keeps the cache below cache_size: free some space, or set cache_dir to another disk.";
+    }
+    return new Finding(
+        "cache_too_small",
+        "The disk cache is too small",
+        "It is full at %s, and evicted or rejected %.0f blocks. %s"
+            .formatted(limit, displacedBlocks(), storeReads()),
+        fix
+            + " If the dataset already fits, it is replacing older data; cache it before the job: "
+            + warmup);
+  }
+
+  /** Returns the reads of the cache disks themselves, for all jobs. */
+  private TierUsage diskReads() {
+    return new TierUsage(
+        (long) run.increase("curvefs.cache.hits{tier=disk}"),
+        (long) run.increase("curvefs.cache.bytes.served{tier=disk}"),
+        run.increase("curvefs.cache.disk.read.seconds"));
+  }
+
+  private boolean isDiskSlow() {
+    TierUsage reads = diskReads();
+    return reads.waitSeconds()
+        > (double) reads.requests() * DISK_SECONDS_MAX
+            + (double) reads.bytes() / DISK_BYTES_PER_SECOND_MIN;
+  }
+
+  private Finding slowCacheDisk() {
+    TierUsage reads = diskReads();
+    return new Finding(
+        "slow_cache_disk",
+        "The cache disk is slow",
+        "An average read of %s from %s took %s."
+            .formatted(
+                ByteSize.text(reads.bytes() / Math.max(1, reads.requests())),
+                run.last.settings().get("cache_dir"),
+                latency(reads)),
+        "Set the mount option cache_dir to a local SSD, or to several: cache_dir=/ssd1:/ssd2.");
+  }
+
+  private boolean hasFewReaders() {
+    return Diagnosis.hasThreadTimes(job.key)
+        && Math.round(job.threads()) < ENOUGH_READERS
+        && run.increase("curvefs.s3.answers.seconds{verb=GET}") < ENOUGH_GETS * run.seconds;
+  }
+
+  private Finding fewReaders() {
+    return new Finding(
+        "few_readers",
+        "Too few readers for the store's latency",
+        "%s The job reads with only %s.".formatted(storeReads(), ReportText.threads(job.threads())),
+        "Use %d or more readers (num_workers in a PyTorch DataLoader)%s"
+            .formatted(Math.max(ENOUGH_READERS, 4 * Math.round(job.threads())), orCache()));
+  }
+
+  private Finding coldReads() {
+    return new Finding(
+        "cold_reads",
+        "The data is not cached",
+        storeReads(),
+        "Add readers until the network is saturated, pack small files into shards" + orCache());
+  }
+
+  private String orCache() {
+    if (!run.last.metrics().containsKey("curvefs.s3.bytes.received")) {
+      return "."; // volumes have no disk cache
+    }
+    return "0".equals(run.last.settings().get("cache_size"))
+        ? ", or enable the disk cache with the mount option cache_size."
+        : ", or cache the data before the job: " + warmup;
+  }
+
+  private Finding memcachedReads() {
+    return new Finding(
+        "memcached_reads",
+        "The job waits for memcached",
+        requests(ServiceTier.MEMCACHED),
+        "Add readers or memcached servers, or raise cache_size so that the data fits on this host.");
+  }
+
+  private Finding slowMetadata() {
+    return new Finding(
+        "slow_metadata",
+        "The job waits for metadata",
+        "%s The mount sent %.0f requests to the metaservers."
+            .formatted(requests(ServiceTier.METADATA), run.increase("curvefs.meta.requests")),
+        "List the files only once, and keep known_files above their number. Mount a dataset that never changes with -o immutable, or pack small files into shards.");
+  }
+
+  private Finding slowWrites() {
+    return new Finding(
+        "slow_writes",
+        "The job waits for its writes",
+        requests(ServiceTier.WRITES),
+        "Write several files in parallel, or "
+            + (run.setting("upload_limit") > 0
+                ? "raise upload_limit."
+                : run.isOn("writeback")
+                    ? "put writeback_dir on a faster disk and raise writeback_size."
+                    : "mount with -o writeback if this host may hold the only copy until it is uploaded."));
+  }
+
+  private Finding cachedReads() {
+    TierUsage local = job.tier(ServiceTier.MEMORY).plus(job.tier(ServiceTier.DISK));
+    return new Finding(
+        "cached_reads",
+        "The job reads as fast as the local caches respond",
+        "They served %s/s, at %s per request."
+            .formatted(ByteSize.text((double) local.bytes() / run.seconds), latency(local)),
+        "Add readers, or mount a dataset that never changes with -o immutable,passthrough.");
+  }
+
+  private String storeReads() {
+    TierUsage store = job.tier(ServiceTier.STORE);
+    return store.requests() == 0
+        ? "The job read nothing from the store."
+        : "The store served %s of the job's reads, at %s per request."
+            .formatted(ByteSize.text(store.bytes()), latency(store));
+  }
+
+  private String requests(ServiceTier tier) {
+    TierUsage usage = job.tier(tier);
+    return "%d requests took %s each, %s of the job's waiting time."
+        .formatted(
+            usage.requests(),
+            latency(usage),
+            percent(usage.waitSeconds(), job.total().waitSeconds()));
+  }
+
+  private static boolean reaches(double used, double limit) {
+    return limit > 0 && used >= FULL_SHARE * limit;
+  }
+}

@@ -1,0 +1,176 @@
+package io.curvefs.cli.doctor;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.cli.doctor.DoctorReport.Finding;
+import io.curvefs.cli.doctor.DoctorReport.Verdict;
+import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.client.activity.JobActivity;
+import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.activity.MountActivity;
+import io.curvefs.client.activity.ThreadTimes;
+import io.curvefs.client.activity.TierUsage;
+import io.curvefs.runtime.metrics.ServiceTier;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Verdicts and findings for constructed samples of ten seconds. */
+class DiagnosisTest {
+  private static final JobKey SHELL = new JobKey(7, "", "", 0);
+  private static final JobKey COMMAND = new JobKey(7, "", "", 99);
+  private static final JobKey SLURM = new JobKey(7, "", "42", 0);
+  private static final CpuLimit UNLIMITED = new CpuLimit(64, "", 0, 0, 0, 0);
+  private static final String STARTED = "process.start.time.seconds";
+
+  private final Map<String, Double> metrics = new HashMap<>();
+  private final Map<String, String> settings = new HashMap<>();
+
+  private static JobActivity job(
+      JobKey key, ServiceTier tier, int threads, double wait, double cpu) {
+    return new JobActivity(
+        key,
+        Map.of(tier, new TierUsage(200, 1 << 20, threads * wait)),
+        wait,
+        0,
+        threads,
+        new ThreadTimes(threads * wait, threads * cpu, 0),
+        UNLIMITED);
+  }
+
+  private static JobActivity waitingFor(ServiceTier tier) {
+    return job(COMMAND, tier, 1, 9, 1);
+  }
+
+  private MountActivity sample(Map<String, Double> values, JobActivity... jobs) {
+    return new MountActivity(
+        0,
+        values,
+        settings,
+        List.of(),
+        UNLIMITED,
+        TierUsage.byTier(
+            tier ->
+                Stream.of(jobs).map(job -> job.tier(tier)).reduce(TierUsage.NONE, TierUsage::plus)),
+        0,
+        COMMAND,
+        List.of(jobs));
+  }
+
+  private static DoctorReport report(Observation run) {
+    return Diagnosis.of(run, "/mnt/my data\033", Instant.EPOCH, List.of());
+  }
+
+  private DoctorReport diagnose(JobActivity... jobs) {
+    Observation run = new Observation(sample(Map.of()));
+    run.add(sample(metrics, jobs), 10);
+    return report(run);
+  }
+
+  private List<String> findings(JobActivity job) {
+    return diagnose(job).findings().stream().map(Finding::id).toList();
+  }
+
+  @Test
+  void read_ahead_during_computation_is_not_waiting() {
+    DoctorReport report = diagnose(job(COMMAND, ServiceTier.STORE, 4, 9, 9.5));
+    assertThat(report.verdict()).isEqualTo(Verdict.NOT_STORAGE_BOUND);
+    assertThat(report.summary()).contains("4 threads", " 5 % of the time", "95 % computing");
+    assertThat(report.findings()).isEmpty();
+  }
+
+  @Test
+  void another_job_is_the_subject_only_if_an_idle_command_may_have_launched_it() {
+    JobActivity slow = job(SLURM, ServiceTier.STORE, 1, 10, 0);
+    assertThat(diagnose(slow, job(COMMAND, ServiceTier.DISK, 1, 1, 9)).verdict())
+        .isEqualTo(Verdict.NOT_STORAGE_BOUND);
+    assertThat(diagnose(slow).subject()).isEqualTo("slurm job 42");
+    assertThat(diagnose(job(SHELL, ServiceTier.STORE, 1, 10, 0)).verdict()).isEqualTo(Verdict.IDLE);
+  }
+
+  @Test
+  void waiting_for_any_tier_has_a_finding() {
+    assertThat(Stream.of(ServiceTier.values()).flatMap(tier -> findings(waitingFor(tier)).stream()))
+        .containsExactly(
+            "cached_reads",
+            "cached_reads",
+            "memcached_reads",
+            "few_readers",
+            "slow_metadata",
+            "slow_writes");
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 64, 9, 0))).containsExactly("cold_reads");
+  }
+
+  @Test
+  void more_readers_are_not_advised_at_a_limit() {
+    metrics.put("curvefs.s3.bytes.received", 10e6);
+    settings.put("download_limit", "1048576");
+    assertThat(findings(waitingFor(ServiceTier.STORE))).containsExactly("download_limit");
+    settings.clear();
+    metrics.put("curvefs.s3.requests{verb=GET}", 200.0);
+    metrics.put("curvefs.s3.throttled", 50.0);
+    assertThat(findings(waitingFor(ServiceTier.STORE))).containsExactly("store_throttling");
+  }
+
+  @Test
+  void requests_that_never_complete_count_as_waiting() {
+    JobActivity stuck =
+        new JobActivity(COMMAND, Map.of(), 10, 1, 1, new ThreadTimes(10, 0, 0), UNLIMITED);
+    assertThat(findings(stuck)).containsExactly("stalled");
+    metrics.put("curvefs.s3.outage.seconds", 7.0);
+    assertThat(findings(stuck)).containsExactly("store_outage");
+  }
+
+  @Test
+  void the_text_escapes_the_path_and_quotes_it_in_commands() {
+    metrics.put("curvefs.s3.bytes.received", 1e6);
+    assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.STORE))))
+        .contains("45 ms", "\n    curvefs warmup add '/mnt/my data")
+        .doesNotContain("\033");
+  }
+
+  @Test
+  void an_older_mount_gets_an_estimate() {
+    Observation run = new Observation(LegacySample.of(Map.of()));
+    run.add(
+        LegacySample.of(
+            Map.of(
+                "curvefs.fuse.operations.seconds{operation=READ}",
+                9.0,
+                "curvefs.s3.answers{verb=GET}",
+                100.0,
+                "curvefs.s3.answers.seconds{verb=GET}",
+                8.0,
+                "curvefs.s3.bytes.received",
+                1e6)),
+        10);
+    assertThat(ReportText.render(report(run)))
+        .contains("up to 90 %", "80 ms", "not cached", "older than 0.4");
+  }
+
+  @Test
+  void a_long_run_with_restarts_is_bounded_and_loses_no_request() {
+    int samples = 3000;
+    Observation run = new Observation(sample(Map.of()));
+    for (int i = 0; i < samples; i++) {
+      JobActivity other = job(new JobKey(7, "", "" + i, 0), ServiceTier.DISK, 1, 1, 0);
+      run.add(
+          sample(Map.of(STARTED, (double) i), other, job(COMMAND, ServiceTier.STORE, 1, 0, 1)), 1);
+    }
+    DoctorReport report = report(run);
+    assertThat(report.jobs()).hasSize(Observation.JOBS_MAX + 1);
+    assertThat(report.tiers())
+        .containsEntry(ServiceTier.STORE, new TierUsage(200L * samples, (long) samples << 20, 0));
+    assertThat(report.intervals())
+        .hasSizeBetween(Timeline.INTERVALS_MAX / 2, Timeline.INTERVALS_MAX)
+        .allMatch(interval -> interval.seconds() <= 16);
+    assertThat(
+            report.intervals().stream()
+                .mapToLong(interval -> interval.tier(ServiceTier.DISK).requests())
+                .sum())
+        .isEqualTo(200L * samples);
+  }
+}
