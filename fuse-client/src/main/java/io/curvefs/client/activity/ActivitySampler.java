@@ -113,6 +113,7 @@ public final class ActivitySampler {
         threads.stream()
             .max(Comparator.comparingDouble(thread -> thread.collected.waitSeconds()))
             .map(thread -> thread.assignment.process())
+            .or(() -> Optional.ofNullable(job.lastAssigned))
             .map(process -> cgroups.limit(process.cgroups(), process.allowedCores()))
             .orElse(CpuLimit.UNKNOWN));
   }

@@ -120,6 +120,7 @@ public final class JobAccounting {
     }
     ProcessTable.Entry process = lookUp(uid, id);
     Assignment assignment = new Assignment(process, jobs.assign(process.job(), now), now);
+    assignment.job().lastAssigned = process;
     if (known != null) {
       known.assignment = assignment;
       return known;

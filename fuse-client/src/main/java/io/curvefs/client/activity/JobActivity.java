@@ -9,7 +9,7 @@ import java.util.Map;
  * @param busySeconds the time with at least one request in flight, including unfinished requests
  * @param inFlight the requests in flight now
  * @param threads the live threads that have a request in flight, or had one in the last 2 s
- * @param cpu the limit of the job's thread that has waited longest
+ * @param cpu the limit of the job's live thread that has waited longest, or else of its last thread
  */
 public record JobActivity(
     JobKey key,

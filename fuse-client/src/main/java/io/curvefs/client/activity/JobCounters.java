@@ -6,6 +6,7 @@ import java.util.EnumMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
+import org.jspecify.annotations.Nullable;
 
 /** The live counters behind a {@link JobActivity}. Thread-safe and lock-free. */
 final class JobCounters {
@@ -19,6 +20,9 @@ final class JobCounters {
 
   /** When a thread was last found to belong to this job. */
   volatile long assignedNanos;
+
+  /** That thread, which may have exited. */
+  volatile ProcessTable.@Nullable Entry lastAssigned;
 
   private record Counts(LongAdder requests, LongAdder bytes, LongAdder waitNanos) {}
 

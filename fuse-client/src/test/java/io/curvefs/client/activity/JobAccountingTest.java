@@ -247,6 +247,16 @@ class JobAccountingTest {
   }
 
   @Test
+  void a_job_of_short_lived_processes_has_a_cpu_limit() throws IOException {
+    write("v2/a/cpu.max", "50000 100000");
+    process(10, 1, "0::/a");
+    request(7, 10);
+    Files.move(proc.resolve("10"), proc.resolve("exited"));
+    assertThat(sample().jobs().get(0).threads()).isZero();
+    assertThat(sample().jobs().get(0).cpu().quotaCores()).isEqualTo(0.5);
+  }
+
+  @Test
   void the_encoding_of_a_sample_is_frozen() throws IOException {
     JobKey key = new JobKey(7, "pod a", "42", 9);
     MountActivity sample =
