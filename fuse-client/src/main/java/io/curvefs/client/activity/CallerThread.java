@@ -1,5 +1,7 @@
 package io.curvefs.client.activity;
 
+import java.util.concurrent.atomic.AtomicBoolean;
+
 /** A thread of a program that uses the mount. Thread-safe. */
 final class CallerThread {
   /**
@@ -7,7 +9,8 @@ final class CallerThread {
    *
    * @param nanos the time of the lookup
    */
-  record Assignment(ProcessTable.Entry process, JobCounters job, long nanos) {}
+  record Assignment(
+      ProcessTable.Entry process, JobCounters job, long nanos, AtomicBoolean refreshStarted) {}
 
   final int id;
   final BusyTime busy = new BusyTime();

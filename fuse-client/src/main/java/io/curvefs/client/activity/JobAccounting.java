@@ -14,6 +14,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -23,7 +24,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class JobAccounting {
   /** How long a lookup is valid: threads move between cgroups, and their ids are reused. */
-  static final long ASSIGNMENT_NANOS = Duration.ofSeconds(5).toNanos();
+  static final long ASSIGNMENT_NANOS = Duration.ofSeconds(10).toNanos();
+
+  /** From this age, a request starts the next lookup in the background. */
+  private static final long REFRESH_NANOS = ASSIGNMENT_NANOS / 2;
 
   static final int THREADS_MAX = 8192;
   private static final int WATCHERS_MAX = 1024;
@@ -113,14 +117,17 @@ public final class JobAccounting {
     long key = ((long) uid << Integer.SIZE) | id;
     CallerThread known = threads.get(key);
     if (known != null) {
-      long assigned = known.assignment.nanos();
+      Assignment current = known.assignment;
+      long assigned = current.nanos();
       if (now - assigned < ASSIGNMENT_NANOS && assigned - watchedNanos >= 0) {
+        if (now - assigned >= REFRESH_NANOS
+            && current.refreshStarted().compareAndSet(false, true)) {
+          refresh(uid, known, now);
+        }
         return known;
       }
     }
-    ProcessTable.Entry process = lookUp(uid, id);
-    Assignment assignment = new Assignment(process, jobs.assign(process.job(), now), now);
-    assignment.job().lastAssigned = process;
+    Assignment assignment = assign(lookUp(uid, id), now);
     if (known != null) {
       known.assignment = assignment;
       return known;
@@ -131,14 +138,35 @@ public final class JobAccounting {
     return threads.computeIfAbsent(key, same -> new CallerThread(id, assignment));
   }
 
-  ProcessTable.Entry lookUp(int uid, int thread) {
-    long user = Integer.toUnsignedLong(uid);
+  private Assignment assign(ProcessTable.Entry process, long lookupNanos) {
+    JobCounters job = jobs.assign(process.job(), nanoTime.getAsLong());
+    job.lastAssigned = process;
+    return new Assignment(process, job, lookupNanos, new AtomicBoolean());
+  }
+
+  private void refresh(int uid, CallerThread thread, long now) {
+    try {
+      lookups.execute(
+          () -> {
+            ProcessTable.Entry process = find(uid, thread.id);
+            if (!process.job().sandbox().equals(JobKey.UNKNOWN)) { // else it may have just exited
+              thread.assignment = assign(process, now);
+            }
+          });
+    } catch (RejectedExecutionException | OutOfMemoryError e) {
+      // A request looks the thread up when its assignment has expired.
+    }
+  }
+
+  private ProcessTable.Entry find(int uid, int thread) {
     long now = nanoTime.getAsLong();
     watchers.values().removeIf(sampled -> now - sampled > JobTable.IDLE_NANOS);
+    return processes.find(Integer.toUnsignedLong(uid), thread, watchers.keySet());
+  }
+
+  ProcessTable.Entry lookUp(int uid, int thread) {
     try {
-      return lookups
-          .submit(() -> processes.find(user, thread, watchers.keySet()))
-          .get(LOOKUP_SECONDS_MAX, TimeUnit.SECONDS);
+      return lookups.submit(() -> find(uid, thread)).get(LOOKUP_SECONDS_MAX, TimeUnit.SECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } catch (ExecutionException
@@ -147,7 +175,7 @@ public final class JobAccounting {
         | OutOfMemoryError e) {
       // The request is served regardless, also at the host's limit of threads.
     }
-    return ProcessTable.Entry.unknown(user, thread);
+    return ProcessTable.Entry.unknown(Integer.toUnsignedLong(uid), thread);
   }
 
   /** Counts the descendants of a process's parent separately for a while, and returns their job. */

@@ -224,6 +224,24 @@ class JobAccountingTest {
   }
 
   @Test
+  void an_active_thread_is_looked_up_again_in_the_background() throws Exception {
+    process(10, 1, "0::/slurm/job_1");
+    request(7, 10);
+    Path cgroup = proc.resolve("10/cgroup");
+    Files.delete(cgroup);
+    assertThat(new ProcessBuilder("mkfifo", cgroup.toString()).start().waitFor()).isZero();
+    clock.addAndGet(5 * SECOND);
+
+    request(7, 10);
+    assertThat(seenBy(0, ROOT_SHELL)).containsExactly("7 slurm job 1");
+
+    Files.writeString(cgroup, "0::/slurm/job_2\n");
+    while (sample().job(new JobKey(7, "", "2", 0)).total().requests() == 0) {
+      request(7, 10);
+    }
+  }
+
+  @Test
   void the_lowest_cpu_quota_is_found_in_both_cgroup_versions() throws IOException {
     write("v2/a/cpu.max", "50000 100000");
     write("v2/a/cpu.stat", "nr_periods 10\nnr_throttled 4\nthrottled_usec 2000000");
