@@ -75,7 +75,7 @@ record ChartAxis(List<Double> ticks, DoubleFunction<String> label, DoubleUnaryOp
         seconds -> (exponent(seconds) - low) / (high - low));
   }
 
-  static String latencyText(double seconds) {
+  private static String latencyText(double seconds) {
     return Unit.largestIn(seconds, LATENCIES).text(seconds);
   }
 

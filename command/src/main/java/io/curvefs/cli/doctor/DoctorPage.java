@@ -57,9 +57,9 @@ final class DoctorPage {
             DurationFormat.approximate(
                 Duration.ofSeconds(Math.max(1, Math.round(report.seconds())))),
             TimeFormat.LOCAL.withZone(ZoneOffset.UTC).format(report.started()),
-            report.verdict().name().toLowerCase(Locale.ROOT),
+            ReportText.key(report.verdict()),
             report.verdict().title(),
-            prose(report.summary()));
+            escape(report.summary()));
   }
 
   private static String section(String title, String html) {
@@ -73,7 +73,7 @@ final class DoctorPage {
     for (DoctorReport.Finding finding : findings) {
       html.append(
           "<article><h3>%s</h3><p>%s</p><p><b>Fix:</b> %s</p></article>\n"
-              .formatted(prose(finding.title()), prose(finding.evidence()), prose(finding.fix())));
+              .formatted(escape(finding.title()), escape(finding.evidence()), fix(finding)));
     }
     return html.toString();
   }
@@ -94,9 +94,7 @@ final class DoctorPage {
                         ByteSize.text(usage.bytes()),
                         String.format(Locale.ROOT, "%,d", usage.requests()),
                         String.format(Locale.ROOT, "%,.2f s", usage.waitSeconds()),
-                        usage.requests() == 0
-                            ? "-"
-                            : ChartAxis.latencyText(usage.waitSeconds() / usage.requests())));
+                        ReportText.latency(usage)));
               }
             });
     return table(rows, "Tier", "Share of wait", "Data", "Requests", "Wait", "Mean latency");
@@ -129,7 +127,7 @@ final class DoctorPage {
 
   private static String notes(List<String> notes) {
     return notes.stream()
-        .map(note -> "<p class=\"note\">" + prose(note) + "</p>\n")
+        .map(note -> "<p class=\"note\">" + escape(note) + "</p>\n")
         .collect(joining());
   }
 
@@ -151,9 +149,10 @@ final class DoctorPage {
         .formatted(Math.round(100 * fraction));
   }
 
-  /** Escapes sentences, and shows the parts in backticks as code. */
-  private static String prose(String text) {
-    return escape(text).replaceAll("`([^`]+)`", "<code>$1</code>");
+  private static String fix(DoctorReport.Finding finding) {
+    String[] parts = ReportText.adviceAndCommand(finding);
+    return escape(parts[0])
+        + (parts.length > 1 ? " <code class=\"command\">" + escape(parts[1]) + "</code>" : "");
   }
 
   /**

@@ -35,7 +35,7 @@ final class ReportText {
       text.append('\n').append(finding.title()).append('\n');
       text.append(wrap("  ", finding.evidence()));
       // A final command stays on one line, so that it can be pasted.
-      String[] fix = finding.fix().split("(?<=:) (?=curvefs )", 2);
+      String[] fix = adviceAndCommand(finding);
       text.append(wrap("  ", "Fix: " + fix[0]));
       if (fix.length > 1) {
         text.append("    ").append(TerminalEscaper.escape(fix[1])).append('\n');
@@ -87,6 +87,11 @@ final class ReportText {
   private static String wrap(String indent, String paragraph) {
     String line = "(.{1,%d}|\\S+)(?: (?!%%)|$)".formatted(COLUMNS - indent.length());
     return TerminalEscaper.escape(paragraph).replaceAll(line, indent + "$1\n");
+  }
+
+  /** Splits a fix before its final command, if it has one. */
+  static String[] adviceAndCommand(Finding finding) {
+    return finding.fix().split("(?<=:) (?=curvefs )", 2);
   }
 
   static String name(ServiceTier tier) {

@@ -38,7 +38,11 @@ final class TimeCharts {
       List<ServiceTier> below = tiers.subList(0, i);
       List<ServiceTier> including = tiers.subList(0, i + 1);
       paths.append(
-          area(name(tiers.get(i)), axis, at -> rate(at, below), at -> rate(at, including)));
+          area(
+              ReportText.key(tiers.get(i)),
+              axis,
+              at -> rate(at, below),
+              at -> rate(at, including)));
     }
     return figure("Throughput by tier", "stacked", tiers, axis, paths.toString());
   }
@@ -68,7 +72,8 @@ final class TimeCharts {
 
   /** Returns a tier's name with a sample of its colour. */
   static String legendEntry(ServiceTier tier) {
-    return "<span class=\"key %s\">%s</span>".formatted(name(tier), name(tier));
+    return "<span class=\"key %s\">%s</span>"
+        .formatted(ReportText.key(tier), ReportText.name(tier));
   }
 
   private String area(
@@ -106,7 +111,7 @@ final class TimeCharts {
       line.append(
           String.format(Locale.ROOT, "%.2f %.2fH%.2f", left, y(axis, meanWait(at, tier)), right));
     }
-    return path("line", name(tier), line);
+    return path("line", ReportText.key(tier), line);
   }
 
   private static String path(String kind, String name, CharSequence data) {
@@ -169,9 +174,5 @@ final class TimeCharts {
 
   private static double y(ChartAxis axis, double value) {
     return 100 - axis.percent(value);
-  }
-
-  private static String name(ServiceTier tier) {
-    return tier.name().toLowerCase(Locale.ROOT);
   }
 }

@@ -40,11 +40,11 @@ class DoctorPageTest {
 
   @Test
   void every_string_of_the_report_stays_text() {
-    String page = page("`<img>`&lt;%s$1 图😀\n" + (char) 0xDCFF + (char) 0x202E);
+    String page = page("<img>: curvefs <img>&lt;%s$1 图😀\n" + (char) 0xDCFF + (char) 0x202E);
 
     assertThat(page)
         .doesNotContain("<img")
-        .contains("<code>&lt;img&gt;</code>&amp;lt;%s$1 图😀" + "&#xFFFD;".repeat(3));
+        .contains("\"command\">curvefs &lt;img&gt;&amp;lt;%s$1 图😀" + "&#xFFFD;".repeat(3));
     assertThat(StandardCharsets.UTF_8.newEncoder().canEncode(page)).isTrue();
   }
 
