@@ -27,6 +27,10 @@ main() {
     echo "curvefs: no command follows '--': use curvefs doctor PATH -- COMMAND" >&2
     return 2
   fi
+  if ! type -P -- "${*:2+$1:1}" > /dev/null; then
+    echo "curvefs: ${*:2+$1:1}: command not found, or not executable" >&2
+    return 127
+  fi
   record_signals
   start_doctor "${@:2:$1}"
   if [ -z "$report_format" ]; then

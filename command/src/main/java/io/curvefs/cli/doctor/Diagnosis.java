@@ -31,7 +31,7 @@ final class Diagnosis {
         job.key.label(),
         verdict,
         active.isEmpty()
-            ? "The job has not started to read, uses another host or mount, or is served by the kernel's page cache."
+            ? "The job may be idle, use another host or mount, or read from the kernel's page cache."
             : summary(run, job),
         rules.findings(),
         job.tiers,

@@ -100,6 +100,8 @@ class DoctorCommandTest {
         .contains("missing/page");
     assertThat(dir.resolve("ran")).doesNotExist();
     assertThat(bash(dir, "$curvefs doctor $mnt --").err()).contains("no command follows");
+    assertThat(bash(dir, "$curvefs doctor $mnt -- missing").err())
+        .isEqualTo("curvefs: missing: command not found, or not executable\n");
     assertThat(InProcessCommand.curvefs("doctor", dir).oneLineError())
         .contains("not in a CurveFS mount");
     assertThat(InProcessCommand.curvefs("doctor", mount.root(), "--duration=0").oneLineError())
