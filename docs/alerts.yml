@@ -59,8 +59,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'File system {{ $labels.file_system }} has had no backup for {{ $value | humanizeDuration }}'
-          description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
+          summary: 'File system {{ $labels.file_system }} has had no recorded backup for {{ $value | humanizeDuration }}'
+          description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
 
   - name: curvefs-mounts
     rules:
