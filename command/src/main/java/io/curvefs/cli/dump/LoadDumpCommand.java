@@ -7,6 +7,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
@@ -100,7 +101,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                     + " 'curvefs backup' and 'curvefs restore'")
                 .formatted(header.name()));
       }
-      Routing cluster = client.route("", CommandTimeouts.SHORT_TIMEOUT);
+      Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
       if (!cluster.getOneHost() || (!header.sources().isEmpty() && !cluster.getImports())) {
         throw ObjectOwnershipClient.tooOld(null);
       }

@@ -11,12 +11,12 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.support.TimeFormat;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BucketBackups;
+import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;
@@ -29,7 +29,6 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.BackupManifest;
 import io.curvefs.proto.BucketOptions;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Routing;
@@ -39,6 +38,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -145,14 +145,12 @@ public final class RecoverCommand extends MetaServerRequestCommand {
   }
 
   /** Rejects older metaservers before the load, which may take hours. */
-  private static void requireHolds(AdminClient client) throws IOException {
-    try {
-      client.callCoordinatorIfSupported(
-          CoordinateRequest.newBuilder().setGetHolds(0), "upgrade all of them first");
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
-        throw e;
-      }
+  private static void requireHolds(Routing cluster) throws IOException {
+    Set<Integer> missing = ServerVersions.without(cluster, ServerFeatures.FORMAT_7);
+    if (!missing.isEmpty()) {
+      throw new IOException(
+          "recovery needs all metaservers to run this version: start or upgrade those with the ids "
+              + missing);
     }
   }
 
@@ -204,8 +202,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     private void recover(ObjectStore store, DumpSnapshotRowStore rows, Path scratch)
         throws IOException {
       try (AdminClient client = connect()) {
-        Routing cluster = client.route("", CommandTimeouts.SHORT_TIMEOUT);
-        requireHolds(client);
+        Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
+        requireHolds(cluster);
         DumpLoader loader = new DumpLoader(RecoverCommand.this, client, name);
         DetachedFileSystem left = loader.findLeftover(entry.uuid(), null);
         BucketOwnership ownership =

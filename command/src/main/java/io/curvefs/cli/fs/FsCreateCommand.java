@@ -4,6 +4,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.objectstore.S3Location;
@@ -110,9 +111,6 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       request.setReadOnlyKeys(readOnlyKeys.keys());
     }
     try (AdminClient client = connect()) {
-      if (request.hasReadOnlyKeys()) {
-        ReadOnlyKeyOptions.requireSupport(client);
-      }
       if (onVolumes != null) {
         System.out.println(VolumeProvisioner.create(client, request, onVolumes));
       } else if (bucket != null) {
@@ -139,10 +137,22 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     BucketResolver resolver = access.resolver();
     access.requireUsableByCluster();
     S3Location requested = access.location(named, resolver, BucketOptions.getDefaultInstance());
+    ServerVersions.await(client, CommandTimeouts.LONG);
+    if (request.hasReadOnlyKeys()) {
+      ReadOnlyKeyOptions.requireSupport(client);
+    }
     S3Location checked =
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
+    warnAboutIgnoredSettings(client, request.build());
+  }
+
+  /** Warns about the requested settings that a new file system did not get. */
+  static void warnAboutIgnoredSettings(AdminClient client, CreateFsRequest request)
+      throws IOException {
+    String name = request.getName();
     if (request.getSmallWrites()
+        && request.getObjectStore().getOptions().getSse().isEmpty()
         && !client.route(name, CommandTimeouts.LONG).getFileSystem().hasSmallWrites()) {
       System.err.println(
           "curvefs: small writes are off, because a metaserver is older or has not started yet:"

@@ -62,6 +62,7 @@ public final class ObjectOwnershipClient {
             UnownedBucketMarker.Reason.LOADING, request.getObjectStore().getBucket());
     request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
     sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
+    FsCreateCommand.warnAboutIgnoredSettings(client, request.build());
     return parked;
   }
 
@@ -80,7 +81,8 @@ public final class ObjectOwnershipClient {
 
   public static IOException tooOld(@Nullable Throwable cause) {
     return new IOException(
-        "the metaservers run an older version: upgrade all of them first", cause);
+        "a metaserver runs an older version or has never started: upgrade and start all of them first",
+        cause);
   }
 
   /**

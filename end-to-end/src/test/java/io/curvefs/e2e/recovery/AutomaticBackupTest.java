@@ -59,8 +59,6 @@ class AutomaticBackupTest {
   @BeforeAll
   static void startCluster() {
     cluster = new Cluster(1);
-    Await.until(
-        "the first heartbeat", TIMEOUT, () -> cluster.members("--json").out().contains("inodes"));
   }
 
   @AfterAll
