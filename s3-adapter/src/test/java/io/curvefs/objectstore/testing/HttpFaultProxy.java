@@ -12,6 +12,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.EnumMap;
 import java.util.Locale;
@@ -93,6 +94,9 @@ public final class HttpFaultProxy implements AutoCloseable {
   private int forwarded;
   private long uplinkBytesPerSecond = Long.MAX_VALUE;
   private long uplinkFreeNanos = System.nanoTime();
+  private long requestIntervalNanos;
+  private long nextRequestNanos = System.nanoTime();
+  private volatile Duration latency = Duration.ZERO;
 
   /** Listens on a free loopback port and forwards to an {@code http://host:port}. */
   public HttpFaultProxy(String upstream) throws IOException {
@@ -126,6 +130,16 @@ public final class HttpFaultProxy implements AutoCloseable {
     uplinkBytesPerSecond = bytesPerSecond;
   }
 
+  /** Answers 503 to the requests that exceed a rate, as a throttling store does. */
+  public synchronized void limitRequests(int perSecond) {
+    requestIntervalNanos = 1_000_000_000 / perSecond;
+  }
+
+  /** Delays every response, as the distance to a store does. */
+  public void delay(Duration newLatency) {
+    latency = newLatency;
+  }
+
   /** Lets everything pass again. */
   public synchronized void heal() {
     times = 0;
@@ -152,6 +166,12 @@ public final class HttpFaultProxy implements AutoCloseable {
   }
 
   private synchronized Fault next() {
+    long now = System.nanoTime();
+    if (now - nextRequestNanos < 0) {
+      fired.merge(Fault.SLOW_DOWN_503, 1, Integer::sum);
+      return Fault.SLOW_DOWN_503;
+    }
+    nextRequestNanos = now + requestIntervalNanos;
     if (times == 0) {
       return null;
     }
@@ -188,6 +208,10 @@ public final class HttpFaultProxy implements AutoCloseable {
     InputStream in = new BufferedInputStream(client.getInputStream());
     Head request = Head.read(in);
     Fault hit = next();
+    long due = System.nanoTime() + latency.toNanos();
+    while (due - System.nanoTime() > 0) {
+      LockSupport.parkNanos(due - System.nanoTime());
+    }
     if (hit == Fault.HANG) {
       awaitClose();
     } else if (hit != null && !hit.status.isEmpty()) {
