@@ -47,7 +47,8 @@ run_command() {
   ) <&0 &
   command_pid=$!
   # A second writer of the pipe: if this script is killed, the command must not continue on the local disk.
-  (trap '' "${signals[@]}" && exec tail --pid="$command_pid" -s 0.2 -f /dev/null) > /dev/null 2>&1 &
+  # It outlives the command for a moment, and must not keep the working directory's mount busy.
+  (trap '' "${signals[@]}" && cd / && exec tail --pid="$command_pid" -s 0.2 -f /dev/null) > /dev/null 2>&1 &
   {
     # A 'wait' that a trap interrupts does not return the command's status.
     while kill -0 "$command_pid"; do
