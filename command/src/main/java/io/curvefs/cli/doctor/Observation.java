@@ -25,6 +25,9 @@ final class Observation {
   int restarts;
   CpuLimit mountCpu = CpuLimit.UNKNOWN;
 
+  /** The length of the intervals in which the mount received data from the store. */
+  double downloadSeconds;
+
   /** The requests of all jobs, visible or not. */
   TierUsage mountTotal = TierUsage.NONE;
 
@@ -45,6 +48,8 @@ final class Observation {
     boolean restarted = sample.restartedSince(last);
     restarts += restarted ? 1 : 0;
     Map<String, Double> before = restarted ? Map.of() : last.metrics();
+    String received = "curvefs.s3.bytes.received";
+    downloadSeconds += sum(sample.metrics(), received) > sum(before, received) ? elapsed : 0;
     sample
         .metrics()
         .forEach(

@@ -5,7 +5,6 @@ import static io.curvefs.cli.doctor.ReportText.percent;
 
 import io.curvefs.cli.doctor.DoctorReport.Finding;
 import io.curvefs.client.activity.CpuLimit;
-import io.curvefs.client.activity.ThreadTimes;
 import io.curvefs.client.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.ShellQuoter;
@@ -17,6 +16,15 @@ import java.util.stream.Stream;
 /** The rules that turn the figures of a job into findings; see docs/using/doctor.md. Pure. */
 final class Rules {
   private static final double WAITING_SHARE_MIN = 0.5;
+
+  /** The lower threshold for a job that has no idle readers to make up for a wait. */
+  private static final double UNBUFFERED_WAITING_SHARE_MIN = 1.0 / 3;
+
+  /** A training loop that reads its own data, and perhaps a thread that logs. */
+  private static final int UNBUFFERED_THREADS_MAX = 2;
+
+  /** A job that waits less than this is not slowed by a mount that is short of CPU. */
+  private static final double NEGLIGIBLE_WAITING_SHARE = 0.05;
 
   /** A tier is a cause if it has this share of the job's request time. */
   private static final double TIER_SHARE_MIN = 0.3;
@@ -79,15 +87,19 @@ final class Rules {
   }
 
   boolean isStorageBound() {
-    ThreadTimes times = job.perThread;
+    double waiting = job.perThread.waitSeconds() / run.seconds;
+    double runnable = (job.perThread.cpuSeconds() + job.perThread.runQueueSeconds()) / run.seconds;
     // A mount without CPU time leaves requests in the kernel's queue, where it cannot time them.
-    boolean waitsInKernel =
-        isMountOutOfCpu() && job.total().requests() > run.mountTotal.requests() / 2;
-    double waiting =
-        waitsInKernel
-            ? run.seconds - times.cpuSeconds() - times.runQueueSeconds()
-            : times.waitSeconds();
-    return waiting >= WAITING_SHARE_MIN * run.seconds;
+    if (isMountOutOfCpu()
+        && waiting > NEGLIGIBLE_WAITING_SHARE
+        && job.total().requests() > run.mountTotal.requests() / 2) {
+      waiting = 1 - runnable;
+    }
+    boolean isUnbuffered =
+        Diagnosis.hasThreadTimes(job.key)
+            && (Math.round(job.threads()) <= UNBUFFERED_THREADS_MAX
+                || waiting + runnable >= FULL_SHARE);
+    return waiting >= (isUnbuffered ? UNBUFFERED_WAITING_SHARE_MIN : WAITING_SHARE_MIN);
   }
 
   private boolean waitsFor(ServiceTier... tiers) {
@@ -133,7 +145,7 @@ final class Rules {
   }
 
   private double downloadRate() {
-    return run.increase("curvefs.s3.bytes.received") / run.seconds;
+    return run.increase("curvefs.s3.bytes.received") / Math.max(1, run.downloadSeconds);
   }
 
   private boolean isAtDownloadLimit() {
@@ -282,8 +294,9 @@ final class Rules {
 
   private boolean hasFewReaders() {
     return Diagnosis.hasThreadTimes(job.key)
-        && Math.round(job.threads()) < ENOUGH_READERS
-        && run.increase("curvefs.s3.answers.seconds{verb=GET}") < ENOUGH_GETS * run.seconds;
+        && !reaches(job.threads(), ENOUGH_READERS)
+        && run.increase("curvefs.s3.answers.seconds{verb=GET}")
+            < ENOUGH_GETS * Math.max(1, run.downloadSeconds);
   }
 
   private Finding fewReaders() {

@@ -116,6 +116,36 @@ class DiagnosisTest {
   }
 
   @Test
+  void cached_epochs_do_not_hide_the_download_limit() {
+    metrics.put("curvefs.s3.bytes.received", 10e6);
+    settings.put("download_limit", "1048576");
+    Observation run = new Observation(sample(Map.of()));
+    run.add(sample(metrics, waitingFor(ServiceTier.STORE)), 10);
+    run.add(run.last, 6);
+    assertThat(report(run).findings()).extracting(Finding::id).containsExactly("download_limit");
+  }
+
+  @Test
+  void waiting_40_percent_of_the_time_matters_unless_readers_are_idle() {
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 1, 4, 0))).containsExactly("few_readers");
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 8, 4, 6))).containsExactly("few_readers");
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 8, 4, 1))).isEmpty();
+  }
+
+  @Test
+  void a_busy_mount_is_not_blamed_for_a_job_that_hardly_waits() {
+    metrics.put("process.cpu.seconds", 640.0);
+    assertThat(findings(job(COMMAND, ServiceTier.DISK, 8, 0.1, 1))).isEmpty();
+    assertThat(findings(job(COMMAND, ServiceTier.DISK, 8, 3, 1)))
+        .containsExactly("mount_cpu_limit");
+  }
+
+  @Test
+  void the_advised_readers_are_enough_although_some_finish_early() {
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 15, 9, 0))).containsExactly("cold_reads");
+  }
+
+  @Test
   void requests_that_never_complete_count_as_waiting() {
     JobActivity stuck =
         new JobActivity(COMMAND, Map.of(), 10, 1, 1, new ThreadTimes(10, 0, 0), UNLIMITED);
