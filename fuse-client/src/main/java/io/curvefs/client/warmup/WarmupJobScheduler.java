@@ -248,7 +248,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
                       + " with --storage memcached";
               case MEMCACHED ->
                   "no memcached servers are bound to this file system: bind them with 'curvefs"
-                      + " cachecluster'";
+                      + " cachecluster', or retry in a few seconds if you just did";
             });
       }
     }
