@@ -3,8 +3,11 @@ package io.curvefs.cli.doctor;
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
 import io.curvefs.client.activity.JobKey;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.runtime.metrics.ServiceTier;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -14,25 +17,34 @@ final class Diagnosis {
   /** A job that transfers no data and waits less than this is idle, like a shell or a launcher. */
   private static final double ACTIVE_SHARE_MIN = 0.05;
 
+  /** More requests than a launcher and our own samples make are opens of cached files. */
+  private static final int IDLE_REQUESTS_MAX = 100;
+
+  private static final int IDLE_REQUESTS_PER_SECOND_MAX = 3;
+
+  /** Slow intervals decide the verdict if their waits add up to this share of the run. */
+  private static final double LOST_SHARE_MIN = 0.1;
+
+  /** Any loader is slow for a moment, while it fills its queue. */
+  private static final double LOST_SECONDS_MIN = 2;
+
   private Diagnosis() {}
 
   static DoctorReport of(Observation run, String path, Instant started, List<String> warnings) {
     Optional<JobTotals> active = subject(run);
     JobTotals job = active.orElseGet(() -> new JobTotals(run.last.caller()));
-    Rules rules = new Rules(run, job, path);
-    Verdict verdict =
-        active.isEmpty()
-            ? Verdict.IDLE
-            : rules.isStorageBound() ? Verdict.STORAGE_BOUND : Verdict.NOT_STORAGE_BOUND;
+    Phase phase = decisivePhase(run, job);
+    Rules rules = new Rules(run, phase, path);
+    Verdict verdict = active.isEmpty() ? Verdict.IDLE : rules.verdict();
     return new DoctorReport(
         path,
         started,
-        run.seconds,
+        run.mount.seconds(),
         job.key.label(),
         verdict,
         active.isEmpty()
             ? "The job may be idle, use another host or mount, or read from the kernel's page cache."
-            : summary(run, job),
+            : scope(run, phase) + summary(phase) + caveat(verdict, job),
         rules.findings(),
         job.tiers,
         run.jobs().stream()
@@ -41,11 +53,42 @@ final class Diagnosis {
                     new DoctorReport.Job(
                         each.key,
                         each.threads(),
-                        each.perThread.waitSeconds() / run.seconds,
+                        each.perThread.waitSeconds() / run.mount.seconds(),
                         each.tiers))
             .toList(),
         run.timeline.intervals(),
         Stream.concat(warnings.stream(), notes(run, job).stream()).toList());
+  }
+
+  /**
+   * Returns the job's slow intervals if the rest of the run would hide them, else the whole run.
+   */
+  private static Phase decisivePhase(Observation run, JobTotals job) {
+    Phase whole = new Phase(run.mount, job);
+    double seconds = run.mount.seconds();
+    for (Verdict level : Verdict.SLOW) {
+      Phase slow = run.slowPhase(job.key, level);
+      boolean matters =
+          slow.waitSeconds() >= Math.max(LOST_SECONDS_MIN, LOST_SHARE_MIN * seconds)
+              && (level != Verdict.STORAGE_BOUND || standsOut(slow.job(), job));
+      if (whole.verdict() == level
+          && (!matters || Rules.reaches(slow.mount().seconds(), seconds))) {
+        return whole;
+      }
+      if (matters) {
+        return slow;
+      }
+    }
+    return whole;
+  }
+
+  /** Whether a phase has most of the job's waits for its main tier, not just their peaks. */
+  private static boolean standsOut(JobTotals phase, JobTotals whole) {
+    ServiceTier main =
+        Collections.max(
+            phase.tiers.keySet(),
+            Comparator.comparingDouble(tier -> phase.tier(tier).waitSeconds()));
+    return phase.tier(main).waitSeconds() >= whole.tier(main).waitSeconds() / 2;
   }
 
   /** Prefers the caller's command, Slurm job or pod to the job that has waited longest. */
@@ -56,7 +99,9 @@ final class Diagnosis {
             .filter(
                 job ->
                     job.total().bytes() > 0
-                        || job.perThread.waitSeconds() >= ACTIVE_SHARE_MIN * run.seconds)
+                        || (double) job.total().requests()
+                            > IDLE_REQUESTS_MAX + IDLE_REQUESTS_PER_SECOND_MAX * run.mount.seconds()
+                        || job.perThread.waitSeconds() >= ACTIVE_SHARE_MIN * run.mount.seconds())
             .toList();
     boolean hasCommand = caller.watcher() != 0;
     Stream<JobTotals> own =
@@ -79,8 +124,26 @@ final class Diagnosis {
     return !job.slurmJob().isEmpty() || !job.sandbox().isEmpty();
   }
 
-  private static String summary(Observation run, JobTotals job) {
-    String waiting = ReportText.percent(job.perThread.waitSeconds(), run.seconds);
+  private static String scope(Observation run, Phase phase) {
+    return phase.mount().seconds() < run.mount.seconds()
+        ? "This applies to %.0f of the %.0f seconds. "
+            .formatted(phase.mount().seconds(), run.mount.seconds())
+        : "";
+  }
+
+  private static String caveat(Verdict verdict, JobTotals job) {
+    if (verdict == Verdict.NOT_STORAGE_BOUND && job.total().bytes() == 0) {
+      return " Any data that the job read came from the kernel's page cache or by passthrough.";
+    }
+    return verdict == Verdict.POSSIBLY_STORAGE_BOUND
+        ? " Loader workers with time to spare usually keep up, except at the start of an epoch. A training loop that reads its own data (num_workers=0) loses all of the waiting time."
+        : "";
+  }
+
+  private static String summary(Phase phase) {
+    JobTotals job = phase.job();
+    double seconds = phase.mount().seconds();
+    String waiting = ReportText.percent(job.perThread.waitSeconds(), seconds);
     if (!hasThreadTimes(job.key)) {
       return "Requests were in flight for up to %s of the time.".formatted(waiting);
     }
@@ -88,8 +151,8 @@ final class Diagnosis {
         .formatted(
             ReportText.threads(job.threads()),
             waiting,
-            ReportText.percent(job.perThread.cpuSeconds(), run.seconds),
-            ReportText.percent(job.perThread.runQueueSeconds(), run.seconds));
+            ReportText.percent(job.perThread.cpuSeconds(), seconds),
+            ReportText.percent(job.perThread.runQueueSeconds(), seconds));
   }
 
   static boolean hasThreadTimes(JobKey job) {
@@ -108,8 +171,8 @@ final class Diagnosis {
       notes.add(
           "The command's own processes read nothing, as with srun or docker run, so this report is about the job that waited longest.");
     }
-    long others = run.mountTotal.bytes() - job.total().bytes();
-    if (others > run.mountTotal.bytes() / 10) {
+    long others = run.mount.usage().bytes() - job.total().bytes();
+    if (others > run.mount.usage().bytes() / 10) {
       notes.add(
           "Other jobs transferred %s through this mount, and share its caches and bandwidth."
               .formatted(ByteSize.text(others)));

@@ -32,11 +32,14 @@ record DoctorReport(
     List<Interval> intervals,
     List<String> notes) {
 
-  /** Whether the subject waits for the mount. */
+  /** Whether the subject waits for the mount; the worst first. */
   enum Verdict {
     STORAGE_BOUND("Storage is the bottleneck"),
+    POSSIBLY_STORAGE_BOUND("Storage may be the bottleneck"),
     NOT_STORAGE_BOUND("Storage is not the bottleneck"),
     IDLE("Nothing was read or written");
+
+    static final List<Verdict> SLOW = List.of(STORAGE_BOUND, POSSIBLY_STORAGE_BOUND);
 
     private final String title;
 

@@ -17,6 +17,9 @@ final class JobTotals {
   /** The times of an average thread, which can be compared with the length of the run. */
   ThreadTimes perThread = ThreadTimes.NONE;
 
+  /** Excludes the startup of the job before its first request. */
+  double seconds;
+
   private double activeSeconds;
   private double threadSeconds;
 
@@ -26,12 +29,14 @@ final class JobTotals {
 
   /** Adds the increase of the job's counters in one interval. */
   void add(JobActivity increase, double seconds) {
+    this.seconds += seconds;
     tiers.replaceAll((tier, sum) -> sum.plus(increase.tier(tier)));
     cpu = sum(cpu, increase.cpu());
     ThreadTimes times = increase.threadTimes();
     // Threads that have exited show only in the overlap of their waits.
     double overlap = times.waitSeconds() / Math.max(increase.busySeconds(), seconds / 100);
-    double threads = Math.max(1, Math.max(increase.threads(), overlap));
+    int present = isOnlyWriting(increase, seconds) ? 0 : increase.threads();
+    double threads = Math.max(1, Math.max(present, overlap));
     double running = Math.min(seconds, times.cpuSeconds() / threads);
     double queued = Math.min(seconds - running, times.runQueueSeconds() / threads);
     // A thread is not blocked by the requests that the kernel reads ahead while it computes.
@@ -41,6 +46,17 @@ final class JobTotals {
       activeSeconds += seconds;
       threadSeconds += threads * seconds;
     }
+  }
+
+  /**
+   * Whether the job has stopped reading for a checkpoint, so that its idle readers do not count. An
+   * interval within a long fsync has no completed request.
+   */
+  private static boolean isOnlyWriting(JobActivity increase, double seconds) {
+    TierUsage writes = increase.tier(ServiceTier.WRITES);
+    return increase.busySeconds() > seconds / 2
+        && writes.bytes() == increase.total().bytes()
+        && writes.waitSeconds() >= increase.total().waitSeconds() / 2;
   }
 
   /** Adds up the counters, and keeps the last known limit. */

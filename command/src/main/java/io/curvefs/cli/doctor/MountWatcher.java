@@ -50,7 +50,7 @@ final class MountWatcher {
   }
 
   DoctorReport report(String path) throws IOException {
-    if (run.seconds == 0) {
+    if (run.mount.seconds() == 0) {
       throw new IOException(
           "the mount at "
               + mount.root()

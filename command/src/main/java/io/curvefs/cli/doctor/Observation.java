@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
 import io.curvefs.cli.doctor.DoctorReport.Interval;
-import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.cli.doctor.DoctorReport.Verdict;
 import io.curvefs.client.activity.JobActivity;
 import io.curvefs.client.activity.JobKey;
 import io.curvefs.client.activity.MountActivity;
@@ -21,23 +21,18 @@ final class Observation {
 
   final Timeline timeline = new Timeline();
   MountActivity last;
-  double seconds;
   int restarts;
-  CpuLimit mountCpu = CpuLimit.UNKNOWN;
-
-  /** The length of the intervals in which the mount received data from the store. */
-  double downloadSeconds;
-
-  /** The requests of all jobs, visible or not. */
-  TierUsage mountTotal = TierUsage.NONE;
+  MountTotals mount = MountTotals.NONE;
 
   /** From the last sample that had any. */
   List<String> memcachedDown = List.of();
 
   private final Map<JobKey, JobTotals> jobs = new HashMap<>();
-  private final Map<String, Double> increases = new HashMap<>();
+  private final Map<PhaseKey, Phase> slowPhases = new HashMap<>();
   private final Map<String, Double> peaks = new HashMap<>();
   private boolean wasStalled;
+
+  private record PhaseKey(JobKey job, Verdict verdict) {}
 
   Observation(MountActivity first) {
     last = first;
@@ -48,41 +43,44 @@ final class Observation {
     boolean restarted = sample.restartedSince(last);
     restarts += restarted ? 1 : 0;
     Map<String, Double> before = restarted ? Map.of() : last.metrics();
-    String received = "curvefs.s3.bytes.received";
-    downloadSeconds += sum(sample.metrics(), received) > sum(before, received) ? elapsed : 0;
+    Map<String, Double> increases = new HashMap<>();
     sample
         .metrics()
         .forEach(
             (name, value) -> {
-              increases.merge(
-                  name, Math.max(0, value - before.getOrDefault(name, 0.0)), Double::sum);
+              increases.put(name, Math.max(0, value - before.getOrDefault(name, 0.0)));
               peaks.merge(name, value, Math::max);
             });
-    mountCpu = JobTotals.sum(mountCpu, sample.cpu().since(last.cpu()));
     if (!sample.memcachedDown().isEmpty()) {
       memcachedDown = sample.memcachedDown();
     }
-    addJobs(sample, elapsed);
 
     Map<ServiceTier, TierUsage> tiers =
         TierUsage.byTier(
             tier -> sample.tier(tier).since(restarted ? TierUsage.NONE : last.tier(tier)));
     TierUsage total = tiers.values().stream().reduce(TierUsage.NONE, TierUsage::plus);
-    mountTotal = mountTotal.plus(total);
+    double downloadSeconds = sum(increases, "curvefs.s3.bytes.received") > 0 ? elapsed : 0;
+    MountTotals interval =
+        new MountTotals(elapsed, downloadSeconds, sample.cpu().since(last.cpu()), total, increases);
+    addJobs(sample, interval);
     // A request's time is counted when it completes, so only the gauge is right around a stall.
     boolean stalled = total.requests() == 0 || wasStalled;
     wasStalled = total.requests() == 0 && sample.inFlight() > 0;
     timeline.add(
         new Interval(
-            seconds, elapsed, tiers, stalled ? sample.inFlight() : total.waitSeconds() / elapsed));
-    seconds += elapsed;
+            mount.seconds(),
+            elapsed,
+            tiers,
+            stalled ? sample.inFlight() : total.waitSeconds() / elapsed));
+    mount = mount.plus(interval);
     last = sample;
   }
 
-  private void addJobs(MountActivity sample, double elapsed) {
+  private void addJobs(MountActivity sample, MountTotals interval) {
     for (JobActivity job : sample.jobsSince(last)) {
       if (job.busySeconds() > 0 || job.total().requests() > 0 || jobs.containsKey(job.key())) {
-        jobs.computeIfAbsent(job.key(), JobTotals::new).add(job, elapsed);
+        jobs.computeIfAbsent(job.key(), JobTotals::new).add(job, interval.seconds());
+        addIfSlow(job, interval);
       }
     }
     jobs().stream()
@@ -90,16 +88,32 @@ final class Observation {
         .map(job -> job.key)
         .filter(key -> !key.equals(sample.caller()))
         .forEach(jobs::remove);
+    slowPhases.keySet().removeIf(key -> !jobs.containsKey(key.job()));
+  }
+
+  private void addIfSlow(JobActivity job, MountTotals interval) {
+    JobTotals current = new JobTotals(job.key());
+    current.add(job, interval.seconds());
+    Verdict verdict = new Phase(interval, current).verdict();
+    for (Verdict level : Verdict.SLOW) {
+      if (verdict.compareTo(level) <= 0) {
+        Phase slow = slowPhase(job.key(), level);
+        slow.job().add(job, interval.seconds());
+        slowPhases.put(
+            new PhaseKey(job.key(), level), new Phase(slow.mount().plus(interval), slow.job()));
+      }
+    }
+  }
+
+  /** Returns the sums of the intervals in which a job had this verdict or a worse one. */
+  Phase slowPhase(JobKey job, Verdict level) {
+    return slowPhases.getOrDefault(
+        new PhaseKey(job, level), new Phase(MountTotals.NONE, new JobTotals(job)));
   }
 
   /** Returns the jobs that used the mount, the longest waiting time first. */
   List<JobTotals> jobs() {
     return jobs.values().stream().sorted(BY_WAIT.reversed()).toList();
-  }
-
-  /** Returns the increase of a counter, summed over its tags unless the name has one. */
-  double increase(String counter) {
-    return sum(increases, counter);
   }
 
   double peak(String gauge) {

@@ -4,6 +4,7 @@ import static io.curvefs.cli.doctor.ReportText.latency;
 import static io.curvefs.cli.doctor.ReportText.percent;
 
 import io.curvefs.cli.doctor.DoctorReport.Finding;
+import io.curvefs.cli.doctor.DoctorReport.Verdict;
 import io.curvefs.client.activity.CpuLimit;
 import io.curvefs.client.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
@@ -15,17 +16,6 @@ import java.util.stream.Stream;
 
 /** The rules that turn the figures of a job into findings; see docs/using/doctor.md. Pure. */
 final class Rules {
-  private static final double WAITING_SHARE_MIN = 0.5;
-
-  /** The lower threshold for a job that has no idle readers to make up for a wait. */
-  private static final double UNBUFFERED_WAITING_SHARE_MIN = 1.0 / 3;
-
-  /** A training loop that reads its own data, and perhaps a thread that logs. */
-  private static final int UNBUFFERED_THREADS_MAX = 2;
-
-  /** A job that waits less than this is not slowed by a mount that is short of CPU. */
-  private static final double NEGLIGIBLE_WAITING_SHARE = 0.05;
-
   /** A tier is a cause if it has this share of the job's request time. */
   private static final double TIER_SHARE_MIN = 0.3;
 
@@ -44,25 +34,29 @@ final class Rules {
   private static final double DISK_BYTES_PER_SECOND_MIN = 100e6;
 
   private final Observation run;
+  private final Phase phase;
+  private final MountTotals mount;
   private final JobTotals job;
   private final String warmup;
 
   private record Rule(boolean applies, Supplier<Finding> finding) {}
 
-  Rules(Observation run, JobTotals job, String path) {
+  Rules(Observation run, Phase phase, String path) {
     this.run = run;
-    this.job = job;
+    this.phase = phase;
+    this.mount = phase.mount();
+    this.job = phase.job();
     this.warmup = "curvefs warmup add " + ShellQuoter.quote(path);
   }
 
   /** Returns the findings of the first group that has any: it explains those of the later ones. */
   List<Finding> findings() {
     boolean store = waitsFor(ServiceTier.STORE);
-    boolean mountCpu = isStorageBound() && isMountOutOfCpu();
+    boolean mountCpu = waitsForMount() && phase.isMountOutOfCpu();
     boolean slowDisk = waitsFor(ServiceTier.DISK) && isDiskSlow();
     List<Rule> causes =
         List.of(
-            new Rule(isStorageBound() && run.peak("curvefs.s3.outage.seconds") > 0, this::outage),
+            new Rule(waitsForMount() && run.peak("curvefs.s3.outage.seconds") > 0, this::outage),
             new Rule((store || waitsFor(ServiceTier.WRITES)) && isThrottled(), this::throttling),
             new Rule(store && isAtDownloadLimit(), this::downloadLimit),
             new Rule(!run.memcachedDown.isEmpty(), this::memcachedDown),
@@ -77,7 +71,7 @@ final class Rules {
             new Rule(waitsFor(ServiceTier.METADATA), this::slowMetadata),
             new Rule(waitsFor(ServiceTier.WRITES), this::slowWrites),
             new Rule(waitsFor(ServiceTier.MEMORY, ServiceTier.DISK), this::cachedReads),
-            new Rule(isStorageBound() && isStalled(), this::stalled));
+            new Rule(waitsForMount() && isStalled(), this::stalled));
     List<Finding> found = apply(causes);
     return found.isEmpty() ? apply(symptoms) : found;
   }
@@ -86,25 +80,20 @@ final class Rules {
     return rules.stream().filter(Rule::applies).map(rule -> rule.finding().get()).toList();
   }
 
-  boolean isStorageBound() {
-    double waiting = job.perThread.waitSeconds() / run.seconds;
-    double runnable = (job.perThread.cpuSeconds() + job.perThread.runQueueSeconds()) / run.seconds;
-    // A mount without CPU time leaves requests in the kernel's queue, where it cannot time them.
-    if (isMountOutOfCpu()
-        && waiting > NEGLIGIBLE_WAITING_SHARE
-        && job.total().requests() > run.mountTotal.requests() / 2) {
-      waiting = 1 - runnable;
-    }
-    boolean isUnbuffered =
-        Diagnosis.hasThreadTimes(job.key)
-            && (Math.round(job.threads()) <= UNBUFFERED_THREADS_MAX
-                || waiting + runnable >= FULL_SHARE);
-    return waiting >= (isUnbuffered ? UNBUFFERED_WAITING_SHARE_MIN : WAITING_SHARE_MIN);
+  Verdict verdict() {
+    // At a limit, idle workers wait for the slowest one: a loader returns its batches in order.
+    return waitsFor(ServiceTier.STORE) && isAtDownloadLimit()
+        ? Verdict.STORAGE_BOUND
+        : phase.verdict();
+  }
+
+  private boolean waitsForMount() {
+    return phase.verdict() != Verdict.NOT_STORAGE_BOUND;
   }
 
   private boolean waitsFor(ServiceTier... tiers) {
     double seconds = Stream.of(tiers).mapToDouble(tier -> job.tier(tier).waitSeconds()).sum();
-    return isStorageBound() && !isStalled() && seconds > TIER_SHARE_MIN * job.total().waitSeconds();
+    return waitsForMount() && !isStalled() && seconds > TIER_SHARE_MIN * job.total().waitSeconds();
   }
 
   /** Whether most of the waiting was for requests that have not completed. */
@@ -130,8 +119,8 @@ final class Rules {
   }
 
   private boolean isThrottled() {
-    return run.increase("curvefs.s3.throttled")
-        > THROTTLED_REQUEST_SHARE_MIN * run.increase("curvefs.s3.requests");
+    return mount.increase("curvefs.s3.throttled")
+        > THROTTLED_REQUEST_SHARE_MIN * mount.increase("curvefs.s3.requests");
   }
 
   private Finding throttling() {
@@ -139,13 +128,14 @@ final class Rules {
         "store_throttling",
         "The object store is throttling requests",
         "It answered %.0f of %.0f requests with HTTP 429 or 503."
-            .formatted(run.increase("curvefs.s3.throttled"), run.increase("curvefs.s3.requests")),
+            .formatted(
+                mount.increase("curvefs.s3.throttled"), mount.increase("curvefs.s3.requests")),
         "Raise the store's request limit, share downloads between hosts with 'curvefs cachecluster', or cache the data before the job: "
             + warmup);
   }
 
   private double downloadRate() {
-    return run.increase("curvefs.s3.bytes.received") / Math.max(1, run.downloadSeconds);
+    return mount.increase("curvefs.s3.bytes.received") / Math.max(1, mount.downloadSeconds());
   }
 
   private boolean isAtDownloadLimit() {
@@ -174,32 +164,20 @@ final class Rules {
         "Restart the server, or remove it with 'curvefs cachecluster remove-server'.");
   }
 
-  private double mountCores() {
-    return run.increase("process.cpu.seconds") / run.seconds;
-  }
-
-  private boolean isMountOutOfCpu() {
-    CpuLimit cpu = run.mountCpu;
-    // In a shared cgroup, it may be the job that uses up the quota.
-    boolean isShared = cpu.cgroup().equals(job.cpu.cgroup());
-    return (exhaustsQuota(cpu) && (!isShared || mountCores() >= cpu.quotaCores() / 2))
-        || reaches(mountCores(), cpu.allowedCores());
-  }
-
   private Finding mountCpuLimit() {
     return new Finding(
         "mount_cpu_limit",
         "The mount is at its CPU limit",
-        "It used %.2f cores. %s".formatted(mountCores(), describe(run.mountCpu)),
+        "It used %.2f cores. %s".formatted(phase.mountCores(), describe(mount.cpu())),
         "Give the mount's process more CPU: CPUQuota of its systemd unit, resources.limits.cpu of the mounter pod, or --cpus-per-task if a Slurm job mounts it.");
   }
 
   private boolean isJobOutOfCpu() {
     int allowed = job.cpu.allowedCores();
     boolean fillsCpuset =
-        allowed < run.mountCpu.allowedCores()
-            && reaches(job.perThread.cpuSeconds() * job.threads() / run.seconds, allowed);
-    return job.perThread.runQueueSeconds() >= CPU_STARVED_SHARE_MIN * run.seconds
+        allowed < mount.cpu().allowedCores()
+            && reaches(job.perThread.cpuSeconds() * job.threads() / job.seconds, allowed);
+    return job.perThread.runQueueSeconds() >= CPU_STARVED_SHARE_MIN * job.seconds
         && (exhaustsQuota(job.cpu) || fillsCpuset);
   }
 
@@ -208,11 +186,11 @@ final class Rules {
         "job_cpu_limit",
         "The job is at its CPU limit",
         "Its threads waited for a core for %s of the time. %s"
-            .formatted(percent(job.perThread.runQueueSeconds(), run.seconds), describe(job.cpu)),
+            .formatted(percent(job.perThread.runQueueSeconds(), job.seconds), describe(job.cpu)),
         "Give the job more CPU: --cpus-per-task in Slurm, resources.limits.cpu in Kubernetes, or --cpus in Docker.");
   }
 
-  private static boolean exhaustsQuota(CpuLimit cpu) {
+  static boolean exhaustsQuota(CpuLimit cpu) {
     return (double) cpu.throttledPeriods() > CPU_STARVED_SHARE_MIN * (double) cpu.periods();
   }
 
@@ -228,8 +206,8 @@ final class Rules {
   }
 
   private double displacedBlocks() {
-    return run.increase("curvefs.cache.evictions{tier=disk}")
-        + run.increase("curvefs.cache.drops{tier=disk}");
+    return mount.increase("curvefs.cache.evictions{tier=disk}")
+        + mount.increase("curvefs.cache.drops{tier=disk}");
   }
 
   private boolean isAtCacheFiles() {
@@ -267,9 +245,9 @@ final class Rules {
   /** Returns the reads of the cache disks themselves, for all jobs. */
   private TierUsage diskReads() {
     return new TierUsage(
-        (long) run.increase("curvefs.cache.hits{tier=disk}"),
-        (long) run.increase("curvefs.cache.bytes.served{tier=disk}"),
-        run.increase("curvefs.cache.disk.read.seconds"));
+        (long) mount.increase("curvefs.cache.hits{tier=disk}"),
+        (long) mount.increase("curvefs.cache.bytes.served{tier=disk}"),
+        mount.increase("curvefs.cache.disk.read.seconds"));
   }
 
   private boolean isDiskSlow() {
@@ -295,8 +273,8 @@ final class Rules {
   private boolean hasFewReaders() {
     return Diagnosis.hasThreadTimes(job.key)
         && !reaches(job.threads(), ENOUGH_READERS)
-        && run.increase("curvefs.s3.answers.seconds{verb=GET}")
-            < ENOUGH_GETS * Math.max(1, run.downloadSeconds);
+        && mount.increase("curvefs.s3.answers.seconds{verb=GET}")
+            < ENOUGH_GETS * Math.max(1, mount.downloadSeconds());
   }
 
   private Finding fewReaders() {
@@ -338,7 +316,7 @@ final class Rules {
         "slow_metadata",
         "The job waits for metadata",
         "%s The mount sent %.0f requests to the metaservers."
-            .formatted(requests(ServiceTier.METADATA), run.increase("curvefs.meta.requests")),
+            .formatted(requests(ServiceTier.METADATA), mount.increase("curvefs.meta.requests")),
         "List the files only once, and keep known_files above their number. Mount a dataset that never changes with -o immutable, or pack small files into shards.");
   }
 
@@ -361,7 +339,7 @@ final class Rules {
         "cached_reads",
         "The job reads as fast as the local caches respond",
         "They served %s/s, at %s per request."
-            .formatted(ByteSize.text((double) local.bytes() / run.seconds), latency(local)),
+            .formatted(ByteSize.text((double) local.bytes() / mount.seconds()), latency(local)),
         "Add readers, or mount a dataset that never changes with -o immutable,passthrough.");
   }
 
@@ -382,7 +360,7 @@ final class Rules {
             percent(usage.waitSeconds(), job.total().waitSeconds()));
   }
 
-  private static boolean reaches(double used, double limit) {
+  static boolean reaches(double used, double limit) {
     return limit > 0 && used >= FULL_SHARE * limit;
   }
 }

@@ -129,7 +129,108 @@ class DiagnosisTest {
   void waiting_40_percent_of_the_time_matters_unless_readers_are_idle() {
     assertThat(findings(job(COMMAND, ServiceTier.STORE, 1, 4, 0))).containsExactly("few_readers");
     assertThat(findings(job(COMMAND, ServiceTier.STORE, 8, 4, 6))).containsExactly("few_readers");
-    assertThat(findings(job(COMMAND, ServiceTier.STORE, 8, 4, 1))).isEmpty();
+    assertThat(diagnose(job(COMMAND, ServiceTier.STORE, 8, 4, 6)).verdict())
+        .isEqualTo(Verdict.STORAGE_BOUND);
+    assertThat(diagnose(job(COMMAND, ServiceTier.STORE, 8, 4, 1)).verdict())
+        .isEqualTo(Verdict.POSSIBLY_STORAGE_BOUND);
+  }
+
+  @Test
+  void workers_that_mostly_wait_but_have_idle_time_may_keep_up() {
+    DoctorReport report = diagnose(job(COMMAND, ServiceTier.STORE, 4, 6.5, 0.3));
+    assertThat(report.verdict()).isEqualTo(Verdict.POSSIBLY_STORAGE_BOUND);
+    assertThat(report.summary()).contains("keep up", "num_workers=0");
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 4, 1.5, 0.3))).isEmpty();
+  }
+
+  @Test
+  void a_single_thread_loses_all_of_its_waiting_time() {
+    assertThat(diagnose(job(COMMAND, ServiceTier.STORE, 1, 2.8, 0)).verdict())
+        .isEqualTo(Verdict.STORAGE_BOUND);
+  }
+
+  private DoctorReport diagnoseBetween(int secondsBefore, JobActivity job, int secondsAfter) {
+    Observation run = new Observation(sample(Map.of()));
+    run.add(run.last, secondsBefore);
+    run.add(sample(metrics, job), 10);
+    run.add(run.last, secondsAfter);
+    return report(run);
+  }
+
+  @Test
+  void a_cold_epoch_is_reported_if_it_costs_a_tenth_of_the_run() {
+    JobActivity cold = job(COMMAND, ServiceTier.STORE, 4, 9, 0);
+    DoctorReport report = diagnoseBetween(30, cold, 40);
+    assertThat(report.verdict()).isEqualTo(Verdict.STORAGE_BOUND);
+    assertThat(report.summary()).contains("10 of the 80 seconds", "90 % of the time");
+    assertThat(report.findings()).extracting(Finding::id).containsExactly("few_readers");
+    assertThat(diagnoseBetween(30, cold, 400).verdict()).isEqualTo(Verdict.NOT_STORAGE_BOUND);
+  }
+
+  @Test
+  void shard_readers_that_take_turns_at_the_download_limit_are_storage_bound() {
+    JobActivity readers = job(COMMAND, ServiceTier.STORE, 2, 6, 0);
+    assertThat(diagnoseBetween(30, readers, 1).verdict()).isEqualTo(Verdict.POSSIBLY_STORAGE_BOUND);
+    metrics.put("curvefs.s3.bytes.received", 10e6);
+    settings.put("download_limit", "1048576");
+    assertThat(diagnoseBetween(30, readers, 1).verdict()).isEqualTo(Verdict.STORAGE_BOUND);
+  }
+
+  private static JobActivity opening(int requests) {
+    return new JobActivity(
+        COMMAND,
+        Map.of(ServiceTier.METADATA, new TierUsage(requests, 0, 0.1)),
+        0.1,
+        0,
+        2,
+        new ThreadTimes(0.1, 1, 0),
+        UNLIMITED);
+  }
+
+  @Test
+  void a_job_that_reads_from_the_page_cache_is_not_idle() {
+    DoctorReport report = diagnose(opening(2047));
+    assertThat(report.verdict()).isEqualTo(Verdict.NOT_STORAGE_BOUND);
+    assertThat(report.summary()).contains("page cache");
+    assertThat(diagnose(opening(30)).verdict()).isEqualTo(Verdict.IDLE);
+  }
+
+  @Test
+  void workers_that_fill_their_queue_at_first_may_still_keep_up() {
+    Observation run = new Observation(sample(Map.of()));
+    run.add(sample(metrics, job(COMMAND, ServiceTier.STORE, 4, 4, 0)), 4);
+    run.add(sample(metrics, job(COMMAND, ServiceTier.STORE, 4, 10, 0)), 11);
+    assertThat(report(run).verdict()).isEqualTo(Verdict.POSSIBLY_STORAGE_BOUND);
+  }
+
+  @Test
+  void a_long_startup_does_not_hide_a_cpu_limit() {
+    JobActivity throttled =
+        new JobActivity(
+            COMMAND,
+            Map.of(ServiceTier.DISK, new TierUsage(200, 1 << 20, 0.1)),
+            0.1,
+            0,
+            1,
+            new ThreadTimes(0.1, 2, 7),
+            new CpuLimit(64, "", 0.2, 100, 100, 7));
+    assertThat(diagnoseBetween(40, throttled, 1).findings())
+        .extracting(Finding::id)
+        .containsExactly("job_cpu_limit");
+    metrics.put("process.cpu.seconds", 640.0);
+    assertThat(diagnoseBetween(40, job(COMMAND, ServiceTier.DISK, 8, 3, 1), 1).findings())
+        .extracting(Finding::id)
+        .containsExactly("mount_cpu_limit");
+  }
+
+  @Test
+  void idle_workers_do_not_hide_a_checkpoint_unless_they_continue_to_read() {
+    Map<ServiceTier, TierUsage> tiers = new HashMap<>(waitingFor(ServiceTier.WRITES).tiers());
+    ThreadTimes times = new ThreadTimes(9, 1, 0);
+    assertThat(findings(new JobActivity(COMMAND, tiers, 9, 0, 17, times, UNLIMITED)))
+        .containsExactly("slow_writes");
+    tiers.put(ServiceTier.DISK, new TierUsage(200, 1 << 20, 0.1));
+    assertThat(findings(new JobActivity(COMMAND, tiers, 9, 0, 17, times, UNLIMITED))).isEmpty();
   }
 
   @Test

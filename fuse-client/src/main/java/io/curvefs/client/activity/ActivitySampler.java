@@ -18,6 +18,7 @@ public final class ActivitySampler {
 
   private static final int SERVERS_MAX = 16;
   private static final long ACTIVE_NANOS = Duration.ofSeconds(2).toNanos();
+  private static final int PAUSE_PER_WAIT_MAX = 4;
 
   private final JobAccounting accounting;
   private final Supplier<Map<String, Double>> metrics;
@@ -98,6 +99,14 @@ public final class ActivitySampler {
     return alive;
   }
 
+  /**
+   * A loader's worker still counts between its batches; a thread that only opened a file does not.
+   */
+  private static boolean isParticipating(CallerThread thread, long now) {
+    long pauseNanos = (long) (PAUSE_PER_WAIT_MAX * thread.collected.waitSeconds() * 1e9);
+    return wasActive(thread, now - Math.max(ACTIVE_NANOS, pauseNanos));
+  }
+
   private static boolean wasActive(CallerThread thread, long sinceNanos) {
     return thread.busy.inFlight() > 0 || thread.usedNanos - sinceNanos >= 0;
   }
@@ -108,7 +117,7 @@ public final class ActivitySampler {
         TierUsage.byTier(job::usage),
         job.busy.seconds(accounting.nanoTime),
         job.busy.inFlight(),
-        (int) threads.stream().filter(thread -> wasActive(thread, now - ACTIVE_NANOS)).count(),
+        (int) threads.stream().filter(thread -> isParticipating(thread, now)).count(),
         job.threadTimes,
         threads.stream()
             .max(Comparator.comparingDouble(thread -> thread.collected.waitSeconds()))

@@ -8,7 +8,8 @@ import java.util.Map;
  *
  * @param busySeconds the time with at least one request in flight, including unfinished requests
  * @param inFlight the requests in flight now
- * @param threads the live threads that have a request in flight, or had one in the last 2 s
+ * @param threads the live threads that have a request in flight, or had one recently: within 2 s,
+ *     or up to a minute for those that have waited long
  * @param cpu the limit of the job's live thread that has waited longest, or else of its last thread
  */
 public record JobActivity(

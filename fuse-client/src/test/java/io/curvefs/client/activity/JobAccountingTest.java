@@ -137,6 +137,18 @@ class JobAccountingTest {
   }
 
   @Test
+  void a_worker_counts_between_its_batches_but_an_occasional_caller_does_not() throws IOException {
+    process(10, 1, "0::/");
+    process(11, 1, "0::/");
+    begin(7, 10).end(clock.addAndGet(5 * SECOND));
+    request(7, 11);
+    clock.addAndGet(10 * SECOND);
+    assertThat(sample().jobs().get(0).threads()).isEqualTo(1);
+    clock.addAndGet(20 * SECOND);
+    assertThat(sample().jobs().get(0).threads()).isZero();
+  }
+
+  @Test
   void a_read_is_charged_to_its_farthest_tier_and_its_metaserver_calls_to_metadata() {
     JobAccounting.Recorder read = begin(0, ROOT_SHELL);
     TierTrace.current().waitedForMetadata(SECOND);

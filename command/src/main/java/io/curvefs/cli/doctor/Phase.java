@@ -1,0 +1,63 @@
+package io.curvefs.cli.doctor;
+
+import io.curvefs.cli.doctor.DoctorReport.Verdict;
+import io.curvefs.client.activity.CpuLimit;
+
+/** One job and the mount over the same intervals, which need not be consecutive. */
+record Phase(MountTotals mount, JobTotals job) {
+  private static final double WAITING_SHARE_MIN = 0.2;
+
+  /** Readers that are never idle, and wait less than this, are mainly limited by computation. */
+  private static final double BUSY_WAITING_SHARE_MIN = 1.0 / 3;
+
+  /** For a job whose threads are unknown. */
+  private static final double IN_FLIGHT_SHARE_MIN = 0.5;
+
+  /** A job that waits less than this is not slowed by a mount that is short of CPU. */
+  private static final double NEGLIGIBLE_WAITING_SHARE = 0.05;
+
+  Verdict verdict() {
+    double waiting = waitSeconds() / mount.seconds();
+    if (!Diagnosis.hasThreadTimes(job.key)) {
+      return waiting >= IN_FLIGHT_SHARE_MIN ? Verdict.STORAGE_BOUND : Verdict.NOT_STORAGE_BOUND;
+    }
+    if (waiting < WAITING_SHARE_MIN) {
+      return Verdict.NOT_STORAGE_BOUND;
+    }
+    // Several threads with idle time are either workers whose queue is full, or training loops
+    // that read between their steps. The mount cannot tell which.
+    boolean isBusy =
+        waiting >= BUSY_WAITING_SHARE_MIN
+            && Rules.reaches(waitSeconds() + runnableSeconds(), mount.seconds());
+    return isBusy || Math.round(job.threads()) == 1
+        ? Verdict.STORAGE_BOUND
+        : Verdict.POSSIBLY_STORAGE_BOUND;
+  }
+
+  /** Returns how long an average thread waited for the mount. */
+  double waitSeconds() {
+    double measured = job.perThread.waitSeconds();
+    // A mount without CPU time leaves requests in the kernel's queue, where it cannot time them.
+    boolean waitsInKernel =
+        measured > NEGLIGIBLE_WAITING_SHARE * mount.seconds()
+            && job.total().requests() > mount.usage().requests() / 2
+            && isMountOutOfCpu();
+    return waitsInKernel ? mount.seconds() - runnableSeconds() : measured;
+  }
+
+  private double runnableSeconds() {
+    return job.perThread.cpuSeconds() + job.perThread.runQueueSeconds();
+  }
+
+  double mountCores() {
+    return mount.increase("process.cpu.seconds") / mount.seconds();
+  }
+
+  boolean isMountOutOfCpu() {
+    CpuLimit cpu = mount.cpu();
+    // In a shared cgroup, it may be the job that uses up the quota.
+    boolean isShared = cpu.cgroup().equals(job.cpu.cgroup());
+    return (Rules.exhaustsQuota(cpu) && (!isShared || mountCores() >= cpu.quotaCores() / 2))
+        || Rules.reaches(mountCores(), cpu.allowedCores());
+  }
+}
