@@ -88,11 +88,13 @@ class SnapshotConsistencyTest {
   private void snapshotDuringChanges(int kills) throws Exception {
     Shell.bash(
         mover.root(), "mkdir -p tree/{0..5} tree/3/box; touch tree/3/box/f; printf 0 > tree/2/m0");
-    assertThat(
-            IntStream.range(0, DIRECTORIES)
-                .mapToObj(i -> json("info", FILE_SYSTEM, "/tree/" + i).required("raft_group"))
-                .distinct())
-        .hasSizeGreaterThan(1);
+    Await.until(
+        "directories in different Raft groups",
+        SOON,
+        () -> {
+          Shell.bash(mover.root(), "rmdir tree/1; mkdir tree/1"); // placement is random
+          return raftGroup("/tree/0") != raftGroup("/tree/1");
+        });
     writeCounters();
     List<Future<?>> workers = List.of(repeat(this::writeCounters), repeat(this::moveFiles));
     SplittableRandom random = new SplittableRandom(TestSeed.get());
@@ -123,6 +125,10 @@ class SnapshotConsistencyTest {
       worker.get();
     }
     assertThat(Set.copyOf(snapshots.values())).hasSizeGreaterThan(kills);
+  }
+
+  private int raftGroup(String path) {
+    return json("info", FILE_SYSTEM, path).required("raft_group").asInt();
   }
 
   private boolean isBuilding() {
