@@ -22,7 +22,9 @@ public final class TierTrace {
 
   /** Starts a request, which belongs to this tier unless a later one in the enum serves it. */
   public void begin(ServiceTier initial) {
-    bytes.clear();
+    if (!bytes.isEmpty()) {
+      bytes.clear();
+    }
     tier = initial;
     metadataNanos = 0;
   }

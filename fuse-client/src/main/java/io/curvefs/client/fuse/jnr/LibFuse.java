@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import jnr.ffi.annotations.IgnoreError;
 import jnr.ffi.annotations.Out;
 
 /**
@@ -31,6 +32,7 @@ public interface LibFuse {
 
   void fuse_session_process(long session, long request, long bytes, long channel);
 
+  @IgnoreError
   long fuse_req_ctx(long request);
 
   int fuse_req_getgroups(long request, int size, @Out int[] groups);
