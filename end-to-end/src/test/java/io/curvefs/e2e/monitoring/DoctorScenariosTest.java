@@ -146,6 +146,8 @@ class DoctorScenariosTest {
 
   @Test
   void an_unprivileged_user_in_a_container_learns_that_one_reader_is_too_few(@TempDir Path root) {
+    // On a busy host, the opens must not reach the share of the waiting that makes a finding.
+    store.delay(Duration.ofMillis(500));
     String script =
         """
         set -e
@@ -156,7 +158,7 @@ class DoctorScenariosTest {
         exec setpriv --reuid 61001 --regid 61001 --clear-groups --no-new-privs \\
           unshare --map-root-user --pid --fork --mount-proc --cgroup --net \\
           env HOME=/nonexistent CURVEFS_LIB="$PWD/curvefs/dist/${CURVEFS_LIB##*/}" \\
-          curvefs/bin/curvefs doctor images -- python3 -IS curvefs/%5$s images
+          curvefs/bin/curvefs doctor images -- python3 -IS curvefs/%5$s images --seconds 10
         """
             .formatted(root, shared.path("images"), Checkout.HOME, shared.root(), TRAIN);
     Report.printed(Shell.inMountNamespace(script, shared))

@@ -139,6 +139,8 @@ class AutomaticBackupTest {
         "the metrics", TIMEOUT, () -> gauge("curvefs_backup_interval_seconds", "hourly") == 7200);
 
     cluster.fs("delete", "hourly", "--yes").ok();
+    // A store that closes during the deletion would block the next test's 'fs create'.
+    Await.until("the deletion", TIMEOUT, () -> !cluster.fs("list").ok().out().contains("hourly"));
     Await.until("an empty bucket", TIMEOUT, () -> store.list("", null, 1).objects().isEmpty());
     Await.until("no metrics", TIMEOUT, () -> gauge("curvefs_backup_age_seconds", "hourly") < 0);
   }
@@ -283,7 +285,10 @@ class AutomaticBackupTest {
                                               && sample.getValue() == 1))
                       .findAny()
                       .orElseThrow();
+              // Stored after the kill, the part could miss the next leader's cleanup.
+              s3.bucket("data").put(request.key(), "abandoned");
               three.metaserver(leader).kill();
+              throw new IOException("the sender was killed");
             }
           });
 
