@@ -20,7 +20,6 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -34,12 +33,13 @@ record HoldService(Coordinator coordinator) {
   /** An open hold expires unless it is renewed within this time. */
   static final Duration LEASE = Duration.ofSeconds(60);
 
-  /** Places an open hold, and returns its id. The view must be taken afterwards. */
-  CompletableFuture<Long> placeForSnapshot(LeaderTerm term, int fileSystem) {
+  /**
+   * Places an open hold, and returns its id. The view must be taken afterwards. The same nonce gets
+   * the same hold, so a request that is repeated to a new leader leaves none behind.
+   */
+  CompletableFuture<Long> placeForSnapshot(LeaderTerm term, int fileSystem, long nonce) {
     PlaceHold.Builder place =
-        PlaceHold.newBuilder()
-            .setKind(ObjectHold.Kind.SNAPSHOT)
-            .setNonce(ThreadLocalRandom.current().nextLong());
+        PlaceHold.newBuilder().setKind(ObjectHold.Kind.SNAPSHOT).setNonce(nonce);
     return change(term, HoldChange.newBuilder().setFileSystem(fileSystem).setPlace(place).build())
         .thenApply(reply -> reply.getHolds().getId());
   }
@@ -90,6 +90,7 @@ record HoldService(Coordinator coordinator) {
       ObjectHold placed =
           holds.getHoldsList().stream()
               .filter(hold -> hold.getNonce() == change.getPlace().getNonce())
+              .filter(hold -> hold.getKindValue() == change.getPlace().getKindValue())
               .findAny()
               .orElseThrow(HoldService::expired);
       reply.setId(placed.getId()).setNextSession(tables.cluster().getNextSession());

@@ -10,6 +10,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ViewReply;
 import io.curvefs.proto.ViewRequest;
+import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
@@ -36,6 +37,7 @@ public final class ViewService {
   private static final int REST_FACTOR = 9;
 
   private static final Duration FAILED_PAUSE = Duration.ofSeconds(1);
+  private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(10);
   private static final int POLL_MILLIS = 1000;
 
   private final Coordinator coordinator;
@@ -159,7 +161,7 @@ public final class ViewService {
   private CompletableFuture<OpenView> open(LeaderTerm term, RequestKey key) {
     CompletableFuture<OpenView> view =
         holds
-            .placeForSnapshot(term, key.fileSystem)
+            .placeForSnapshot(term, key.fileSystem, key.nonce)
             .thenApplyAsync(hold -> freeze(term, key.fileSystem, hold), executor);
     opening = view;
     recent.put(key, view);
@@ -185,7 +187,12 @@ public final class ViewService {
       if (snapshot != null) {
         snapshot.close();
       }
-      holds.cancel(term, fileSystem, hold);
+      // Waits, so that the mount's retry does not get the hold that is being cancelled.
+      JobStepRunner.attempt(
+          "cancelling a snapshot's hold",
+          () ->
+              JobStepRunner.await(
+                  holds.cancel(term, fileSystem, hold), Deadline.in(CANCEL_TIMEOUT)));
       ErrorCode code = snapshot == null ? ErrorCode.EAGAIN : ErrorCode.VIEW_LOST;
       if (RpcErrors.isTransient(e)) {
         // The next attempt pauses nothing until all groups have leaders.

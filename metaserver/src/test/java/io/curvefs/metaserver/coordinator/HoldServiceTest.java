@@ -7,6 +7,7 @@ import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.FormCluster;
+import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ServerInfo;
@@ -54,8 +55,8 @@ class HoldServiceTest {
 
   @Test
   void an_open_hold_lasts_while_it_is_renewed_but_not_for_ever() throws Exception {
-    long renewed = holds.placeForSnapshot(term, 1).get();
-    long abandoned = holds.placeForSnapshot(term, 1).get();
+    long renewed = holds.placeForSnapshot(term, 1, 7).get();
+    long abandoned = holds.placeForSnapshot(term, 1, 8).get();
     holds.expire(term, coordinator.tables());
 
     advance(HoldService.LEASE.plusSeconds(1), renewed);
@@ -66,6 +67,19 @@ class HoldServiceTest {
 
     advance(HoldStates.DEFAULT_LIMIT, renewed);
     CoordinatorFixture.until(() -> ids().isEmpty());
+  }
+
+  @Test
+  void a_repeated_request_gets_its_earlier_hold_but_never_that_of_a_backup() throws Exception {
+    long first = holds.placeForSnapshot(term, 1, 7).get();
+    assertThat(holds.placeForSnapshot(term, 1, 7).get()).isEqualTo(first);
+    assertThat(ids()).containsExactly(first);
+
+    HoldChange.Builder backup = HoldChange.newBuilder().setFileSystem(1);
+    backup.getPlaceBuilder().setKind(ObjectHold.Kind.MANUAL_BACKUP).setNonce(8);
+    holds.change(term, backup.build()).get();
+    assertThatThrownBy(() -> holds.placeForSnapshot(term, 1, 8).get())
+        .hasMessageContaining("try again");
   }
 
   @Test
@@ -83,7 +97,8 @@ class HoldServiceTest {
                               .setFeatures(ServerFeatures.FLEET))));
     }
 
-    assertThatThrownBy(() -> holds.placeForSnapshot(term, 1).get()).hasMessageContaining("upgrade");
+    assertThatThrownBy(() -> holds.placeForSnapshot(term, 1, 7).get())
+        .hasMessageContaining("upgrade");
     assertThat(coordinator.tables().cluster().getFormatVersion()).isZero();
   }
 
