@@ -494,8 +494,10 @@ class VolumeVfsTest {
     mount.meta.opens().reportNow();
     vfs.entries().unlink(root, name("gone"));
     cluster.inHaste(() -> awaitBytesOnDisk(before + (34L << 20)));
-    assertThat(mount.registry.get("curvefs.volume.bytes.discarded").functionCounter().count())
-        .isEqualTo(32 << 20);
+    var discarded = mount.registry.get("curvefs.volume.bytes.discarded").functionCounter();
+    // The file shrinks during a discard, which is counted when it returns.
+    WritebackFixture.awaitThat("the last discard", () -> discarded.count() >= 32 << 20);
+    assertThat(discarded.count()).isEqualTo(32 << 20);
     assertOnAnotherMount(kept, content);
   }
 
@@ -518,9 +520,9 @@ class VolumeVfsTest {
     vfs.entries().unlink(root, name("gone"));
     mount.close();
     Thread.sleep(later.toMillis());
+    assertThat(bytesOnDisk() - before).isGreaterThanOrEqualTo(32L << 20);
     mount = new LocalVolumeMount(cluster, fileSystem);
     vfs = mount.vfs;
-    assertThat(bytesOnDisk() - before).isGreaterThanOrEqualTo(32L << 20);
     awaitBytesOnDisk(before + (2L << 20));
   }
 

@@ -360,6 +360,17 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(read(mount, caught.get())).isEqualTo(content);
   }
 
+  /** Also waits until the last refused upload is reported, because that would fail a truncate. */
+  private void endOutage() throws Exception {
+    objects.heal();
+    List<Thread> uploaders =
+        Thread.getAllStackTraces().keySet().stream()
+            .filter(thread -> thread.getName().startsWith("writeback-upload"))
+            .toList();
+    assertThat(uploaders).isNotEmpty();
+    awaitThat("the uploader to be between two blocks", () -> uploaders.stream().noneMatch(thread -> isIn(thread, "send")));
+  }
+
   @RepeatedTest(2)
   void a_file_is_what_was_written_to_it_over_outages_and_crashes(RepetitionInfo repetition)
       throws Exception {
@@ -378,7 +389,7 @@ class WritebackVfsTest extends WritebackFixture {
           if (shut) {
             shut();
           } else {
-            objects.heal();
+            endOutage();
           }
         }
         case 1 -> crash(shut);
