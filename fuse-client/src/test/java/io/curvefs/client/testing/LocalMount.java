@@ -275,15 +275,19 @@ public final class LocalMount implements AutoCloseable {
   @Override
   public void close() throws IOException {
     data.flushAll();
-    end();
+    closeDataPath();
+    meta.close();
+    requireNoLeakedPages();
   }
 
   /** Ends without a last flush, as a crash does; what is in the journal stays there. */
   public void crash() throws IOException {
-    end();
+    meta.close(); // first, or an upload that completes during the shutdown would be committed
+    closeDataPath();
+    requireNoLeakedPages();
   }
 
-  private void end() throws IOException {
+  private void closeDataPath() throws IOException {
     data.close();
     if (journal != null) {
       journal.close();
@@ -292,7 +296,9 @@ public final class LocalMount implements AutoCloseable {
     source.close();
     sources.close();
     objects.close();
-    meta.close();
+  }
+
+  private void requireNoLeakedPages() {
     long until = System.nanoTime() + PUTS_END_MAX.toNanos();
     while (pool.inUse() != 0 && System.nanoTime() < until) {
       LockSupport.parkNanos(100_000); // puts that the store's end has failed
