@@ -103,15 +103,18 @@ class ClusterHealthTest {
     }
     await(said -> said.exit() == 0);
     ServerId third = new ServerId(3);
-    // The third must follow in some group; the balancer never moves the coordinator's leader.
     HostPort first = peers.get(new ServerId(1));
-    while (InspectionFixture.run("balance", "lead", 0, "--on", 1, "--meta", first).exit() != 0) {
-      TimeUnit.MILLISECONDS.sleep(200);
-    }
 
     AutoCloseable firewall = closeRaftPort(third);
     try {
-      Said cut = await(said -> said.out().contains("server 3 has no contact with the leader"));
+      Said cut =
+          await(
+              said -> {
+                // The third must follow in some group, but it can still request votes and win an
+                // election.
+                InspectionFixture.run("balance", "lead", 0, "--on", 1, "--meta", first);
+                return said.out().contains("server 3 has no contact with the leader");
+              });
       assertThat(cut.exit()).isEqualTo(1);
       assertThat(cut.out())
           .contains(
