@@ -17,11 +17,15 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.time.ProgressClock;
+import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
@@ -94,16 +98,21 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private final boolean readOnly;
   private final boolean acls;
   private final JobScheduler<String, RunningJob> jobs = new JobScheduler<>(RunningJob::run);
-  private final Cache<String, InodeId> tickets =
-      Caffeine.newBuilder().maximumSize(TICKETS_MAX).expireAfterWrite(POLL_TIMEOUT).build();
+  private final Cache<String, InodeId> tickets;
+
+  /** Stops while the mount is paused, because no command can reach it then. */
+  private final ProgressClock clock;
+
+  private final ScheduledExecutorService timer =
+      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("tree-clock", true));
   private volatile @Nullable TreeServices services;
 
-  private static final class RunningJob {
+  private final class RunningJob {
     final CallerProcess caller;
     final TreeJobContext context;
     private final TreeJob job;
-    volatile long lastPoll = System.nanoTime();
-    private volatile long nextCheck = lastPoll;
+    volatile long lastPoll = clock.nanos();
+    private volatile long nextCheck = System.nanoTime();
 
     RunningJob(CallerProcess caller, InodeId directory, int threads, TreeJob job) {
       this.caller = caller;
@@ -127,7 +136,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         return false;
       }
       nextCheck = now + TimeUnit.MILLISECONDS.toNanos(100);
-      return now - lastPoll > POLL_TIMEOUT.toNanos() || caller.hasExited();
+      return clock.nanos() - lastPoll > POLL_TIMEOUT.toNanos() || caller.hasExited();
     }
   }
 
@@ -137,8 +146,19 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
    * @param acls whether the mount enforces ACLs
    */
   public TreeJobs(boolean readOnly, boolean acls) {
+    this(readOnly, acls, new ProgressClock(System::nanoTime));
+  }
+
+  TreeJobs(boolean readOnly, boolean acls, ProgressClock clock) {
     this.readOnly = readOnly;
     this.acls = acls;
+    this.clock = clock;
+    this.tickets =
+        Caffeine.newBuilder()
+            .maximumSize(TICKETS_MAX)
+            .ticker(clock::nanos)
+            .expireAfterWrite(POLL_TIMEOUT)
+            .build();
   }
 
   /** Whether getting or setting an attribute is a request to this class. */
@@ -147,6 +167,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   }
 
   public void serve(TreeServices mount) {
+    timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
     services = mount;
     mount.namespace().state().register(this);
   }
@@ -171,8 +192,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   }
 
   /** Whether a job is running, or its command has yet to fetch the result. */
-  private boolean hasActiveJobs() {
-    long recently = System.nanoTime() - RESULT_TIMEOUT.toNanos();
+  boolean hasActiveJobs() {
+    long recently = clock.nanos() - RESULT_TIMEOUT.toNanos();
     return jobs.all().stream()
         .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
   }
@@ -307,7 +328,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (job == null || job.caller.credentials().uid() != caller.uid()) {
       throw new ErrorCodeException(ErrorCode.EBADF);
     }
-    job.lastPoll = System.nanoTime();
+    job.lastPoll = clock.nanos();
     return job;
   }
 
@@ -378,6 +399,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   @Override
   public void close() {
     services = null;
+    timer.shutdownNow();
     jobs.stop(job -> job.context.cancel());
     jobs.awaitStopped(STOP_TIMEOUT, overdue -> {}); // each batch ends with its request's timeout
   }

@@ -368,7 +368,9 @@ class WritebackVfsTest extends WritebackFixture {
             .filter(thread -> thread.getName().startsWith("writeback-upload"))
             .toList();
     assertThat(uploaders).isNotEmpty();
-    awaitThat("the uploader to be between two blocks", () -> uploaders.stream().noneMatch(thread -> isIn(thread, "send")));
+    awaitThat(
+        "the uploader to be between two blocks",
+        () -> uploaders.stream().noneMatch(thread -> isIn(thread, "send")));
   }
 
   @RepeatedTest(2)
