@@ -77,8 +77,8 @@
     <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EvictionTracesTest|FakeTiers|FakeVolumeMeta|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeTrialTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
     <skip.test.compile>false</skip.test.compile>
 
-    <!-- Most tests end before the second compiler would have paid. -->
-    <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</test.jvm.args>
+    <!-- Most tests end before the second compiler would have paid. The thresholds are those of the class Checkout. -->
+    <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=30 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier3BackEdgeThreshold=4000 -XX:ReservedCodeCacheSize=240m -XX:+UseSerialGC</test.jvm.args>
     <!-- The number of test JVMs of a module. Each runs one class at a time. -->
     <test.forks>2</test.forks>
     <excluded.test.groups>long</excluded.test.groups>
@@ -256,6 +256,8 @@
             <XDG_CONFIG_HOME>${project.build.directory}/config</XDG_CONFIG_HOME>
           </environmentVariables>
           <forkCount>${test.forks}</forkCount>
+          <!-- The default order is that of the directory, which differs between machines. -->
+          <runOrder>alphabetical</runOrder>
           <trimStackTrace>false</trimStackTrace>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <groups>${included.test.groups}</groups>

@@ -6,8 +6,8 @@
   <artifactId>curvefs-end-to-end</artifactId>
   <name>CurveFS: end-to-end tests</name>
   <properties>
-    <!-- Most of these tests wait: for leases, elections, other processes. -->
-    <test.forks>4</test.forks>
+    <!-- Most of these tests wait: for leases, elections, other processes. Three at a time keep two cores busy. -->
+    <test.forks>3</test.forks>
   </properties>
   <dependencies>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId></dependency>
@@ -46,9 +46,10 @@
         </plugins>
       </build>
     </profile>
-    <!-- For all long tests: the class that needs the machine to itself runs after the others. -->
+    <!-- The class that needs the machine to itself runs after the others. -->
     <profile>
-      <id>long</id>
+      <id>alone</id>
+      <activation><property><name>test.alone</name></property></activation>
       <build>
         <plugins>
           <plugin>
@@ -57,13 +58,13 @@
               <execution>
                 <id>default-test</id>
                 <configuration>
-                  <excludes><exclude>**/*$*</exclude><exclude>**/ClusterDownloadTest.java</exclude></excludes>
+                  <excludes><exclude>**/*$*</exclude><exclude>**/${test.alone}.java</exclude></excludes>
                 </configuration>
               </execution>
               <execution>
                 <id>alone</id>
                 <goals><goal>test</goal></goals>
-                <configuration><includes><include>**/ClusterDownloadTest.java</include></includes></configuration>
+                <configuration><includes><include>**/${test.alone}.java</include></includes></configuration>
               </execution>
             </executions>
           </plugin>
