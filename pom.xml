@@ -77,7 +77,7 @@
     <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EvictionTracesTest|FakeTiers|FakeVolumeMeta|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeTrialTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
     <skip.test.compile>false</skip.test.compile>
 
-    <!-- Most tests end before the second compiler would have paid. The thresholds are those of the class Checkout. -->
+    <!-- Most tests end before the second compiler would have paid. Low thresholds shorten the time in the interpreter. -->
     <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=30 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier3BackEdgeThreshold=4000 -XX:ReservedCodeCacheSize=240m -XX:+UseSerialGC</test.jvm.args>
     <!-- The number of test JVMs of a module. Each runs one class at a time. -->
     <test.forks>2</test.forks>
