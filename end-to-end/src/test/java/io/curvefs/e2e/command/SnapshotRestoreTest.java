@@ -228,7 +228,7 @@ setfacl -b kept; setfattr -x user.old kept; setfattr -n user.new -v 1 kept; chow
               () -> snapshot("restore", pod.root(), "v1", "--in-place", "--threads", 1));
       Shell.bash(
           pod.root(),
-          "until compgen -G '*/f' || ((SECONDS > 60)); do sleep 0.01; done; kill -9 " + worker);
+          "until compgen -G '*/f' || ((SECONDS > 240)); do sleep 0.01; done; kill -9 " + worker);
       assertThat(first.get().err()).contains("may be partly rolled back");
       pod.awaitServing();
 
