@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A cache disk whose writes do not return: an image that fsfreeze(8) has frozen. */
 @Timeout(300)
-@Tag("extended")
+@Tag("long")
 class HangingCacheDiskTest {
   @TempDir Path parent;
 

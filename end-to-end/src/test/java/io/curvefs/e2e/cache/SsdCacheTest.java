@@ -128,6 +128,7 @@ class SsdCacheTest {
 
   @Test
   @Order(2) // it kills a server
+  @Tag("long")
   void a_dataset_of_eight_times_the_memory_is_warmed_in_shares_and_survives_a_dead_server()
       throws IOException {
     assertThat(cluster.cacheCluster("list").ok().out())

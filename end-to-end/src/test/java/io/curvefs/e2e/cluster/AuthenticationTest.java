@@ -142,6 +142,7 @@ class AuthenticationTest {
   }
 
   @Test
+  @Tag("long")
   void an_open_cluster_is_closed_while_a_program_writes() throws Exception {
     try (Cluster cluster = new Cluster(3, List.of("--no-auth"));
         RpcClient stranger = new RpcClient(1, ClientCredentials.none())) {

@@ -33,7 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** {@code cluster rotate-key} with three metaservers and a mount that is in use. */
 @Timeout(600)
-@Tag("extended")
+@Tag("long")
 class ClusterRotateKeyTest {
   private static final Duration SOON = Duration.ofSeconds(90);
 

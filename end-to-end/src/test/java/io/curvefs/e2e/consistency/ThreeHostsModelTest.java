@@ -52,7 +52,7 @@ import org.junit.jupiter.api.io.TempDir;
  * -Dcurvefs.test.seed=N}.
  */
 @Timeout(600)
-@Tag("extended")
+@Tag("long")
 class ThreeHostsModelTest {
   private static final long SEED = TestSeed.get();
   private static final int STEPS_PER_ROUND = 200;
@@ -172,7 +172,6 @@ class ThreeHostsModelTest {
   }
 
   @Test
-  @Tag("long")
   void the_same_while_each_leader_is_killed() throws Exception {
     run(3);
   }

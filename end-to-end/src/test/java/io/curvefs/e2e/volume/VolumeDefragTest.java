@@ -135,6 +135,7 @@ class VolumeDefragTest {
   }
 
   @Test
+  @Tag("long")
   void a_kill_at_any_step_leaves_a_sound_file_system_and_every_byte(@TempDir Path directory)
       throws IOException {
     Mount mount = fragmented("defrag-killed", directory);
