@@ -8,7 +8,8 @@ import io.curvefs.proto.ServerInfo;
 /** Keeps the features of a format version and metaservers without them out of the same cluster. */
 enum FormatVersionGate {
   VERSION_6(6, ServerFeatures.FORMAT_6),
-  VERSION_7(7, ServerFeatures.FORMAT_7);
+  VERSION_7(7, ServerFeatures.FORMAT_7),
+  VERSION_8(8, ServerFeatures.FORMAT_8);
 
   private final int version;
   private final int feature;

@@ -59,8 +59,11 @@ public final class ServerFeatures {
   /** Servers support the features of format version 7; see {@link FormatVersionGate}. */
   public static final int FORMAT_7 = 15;
 
+  /** Servers support the features of format version 8; see {@link FormatVersionGate}. */
+  public static final int FORMAT_8 = 16;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FORMAT_7;
+  public static final int CURRENT = FORMAT_8;
 
   private ServerFeatures() {}
 }

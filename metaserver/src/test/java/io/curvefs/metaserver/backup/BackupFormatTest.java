@@ -78,6 +78,12 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_eight_has_backups_of_version_five() {
+    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(8).build()))
+        .isEqualTo(5);
+  }
+
+  @Test
   void a_cluster_of_format_seven_has_backups_of_version_four() {
     assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(7).build()))
         .isEqualTo(4);

@@ -85,7 +85,7 @@ class RaftGroupLogStorageTest {
   @Test
   void the_format_version_is_never_lowered() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
-      store.recordFormat(7);
+      store.recordFormat(8);
       store.recordFormat(6);
       store.recordImports();
     }
@@ -93,7 +93,7 @@ class RaftGroupLogStorageTest {
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(RaftLogKeys.format())).containsExactly(7);
+      assertThat(db.get(RaftLogKeys.format())).containsExactly(8);
     }
   }
 
