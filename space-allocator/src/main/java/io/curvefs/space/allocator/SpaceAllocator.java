@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * <p>It does not use next fit, which fragments one long run after another;
- * docs/internals/volume-decisions.md has the measurements.
+ * docs/internals/volumes.md has the measurements.
  *
  * <p>Deterministic: the same calls give the same results. Its state is not persisted: it is rebuilt
  * from the stored bitmaps, and stays correct as long as every change is applied to it. Not

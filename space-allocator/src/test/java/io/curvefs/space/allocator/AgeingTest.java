@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 /**
  * How many extents files have after a volume was filled several times over. The same in every run.
  * Prints the table; {@code -Dtest.jvm.args="-Dcurvefs.test.groups=64 -Dcurvefs.test.turns=10"} is
- * that of docs/internals/volume-decisions.md.
+ * that of docs/internals/volumes.md.
  */
 class AgeingTest {
   private static final int GROUPS = Integer.getInteger("curvefs.test.groups", 32);
