@@ -116,6 +116,11 @@ public record JobCaller(
     return has(CAP_CHOWN);
   }
 
+  /** Whether a write or truncate leaves the setuid and setgid bits. */
+  public boolean mayKeepSetuid() {
+    return has(CAP_FSETID);
+  }
+
   public boolean mayMakeDevices() {
     return has(CAP_MKNOD);
   }

@@ -50,9 +50,9 @@ public final class NamespaceClient {
   private final BatchRemover remover;
 
   /**
-   * FIFOs, devices, symbolic links and directories that this mount removed. A process may still
-   * have one open or use it as its working directory, but the metaservers retain only open regular
-   * files.
+   * FIFOs, devices, symbolic links and directories that this mount removed, or {@linkplain
+   * #keepAfterRemoval keeps} in case another one does. A process may still have one open or use it
+   * as its working directory, but the metaservers retain only open regular files.
    */
   private final Cache<InodeId, Attributes> removed;
 
@@ -148,14 +148,33 @@ public final class NamespaceClient {
   /**
    * Extends the lease on a name to the kernel's cache. Sends no request.
    *
+   * @param beforeCheck runs before the lease is checked, unless pinning is paused
    * @return whether no other mount can change the name within {@link
    *     KernelNameTracker#LIFETIME_NANOS}
    */
-  public boolean pinName(InodeId parent, ByteString name, InodeId child) {
+  public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    return tracker != null
-        && tracker.add(child)
-        && cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
+    if (tracker == null || !tracker.add(child)) {
+      return false;
+    }
+    beforeCheck.run();
+    return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
+  }
+
+  /** See {@link KernelNameTracker#pause}. */
+  public void pausePinning() {
+    KernelNameTracker tracker = meta.kernelNames();
+    if (tracker != null) {
+      tracker.pause();
+    }
+  }
+
+  /**
+   * Keeps the attributes of an inode other than a regular file available if another mount removes
+   * it. A directory is then listed as empty.
+   */
+  public void keepAfterRemoval(Attributes inode) {
+    removed.put(inode.id(), inode.unlinked());
   }
 
   /** Returns the cached attributes, or null unless a lease guarantees that they are current. */

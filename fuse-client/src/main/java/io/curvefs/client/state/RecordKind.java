@@ -93,6 +93,9 @@ public enum RecordKind {
    */
   BLOCKS_TO_RETURN(23),
 
+  /** A directory in the kernel: node id, the parent's node id, the FNV-1a hash of its name or 0. */
+  DIRECTORY_NODE(24),
+
   // ---- the session: 40 to 69 ----
 
   /** The first worker's first sequence number, and the id of the last session, or 0 before it. */

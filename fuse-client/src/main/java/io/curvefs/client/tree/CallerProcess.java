@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param handle null if the process is not visible to the mount
  */
-record CallerProcess(JobCaller credentials, @Nullable ProcessHandle handle) {
+public record CallerProcess(JobCaller credentials, @Nullable ProcessHandle handle) {
   /** The position of the file system uid in the "Uid" line; see proc(5). */
   private static final int FSUID = 3;
 
@@ -24,7 +24,8 @@ record CallerProcess(JobCaller credentials, @Nullable ProcessHandle handle) {
    *
    * @param isAdmin whether the kernel has confirmed that the caller has CAP_SYS_ADMIN
    */
-  static CallerProcess of(ControlXattrs.CallerCredentials caller, boolean isAdmin, boolean acls) {
+  public static CallerProcess of(
+      ControlXattrs.CallerCredentials caller, boolean isAdmin, boolean acls) {
     Path thread = Path.of("/proc", Integer.toString(caller.thread()));
     String status = ProcFiles.read(thread.resolve("status"));
     List<String> uids = ProcFiles.field(status, "Uid");

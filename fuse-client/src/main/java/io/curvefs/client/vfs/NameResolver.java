@@ -15,7 +15,9 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Timestamp;
+import java.io.InterruptedIOException;
 import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -28,7 +30,8 @@ import java.util.concurrent.atomic.AtomicLong;
  *
  * <p>A call that overlaps a change can find its inode gone after the lookup. It gets ESTALE, and
  * Linux walks the path again, but only once. Each ESTALE therefore starts a <i>retry period</i>, in
- * which names without a lease keep their file available briefly. Thread-safe.
+ * which names without a lease keep their inode available briefly. If the retry fails too, it gets
+ * ENOENT, as it would on a local file system. Thread-safe.
  */
 public final class NameResolver {
   /** Long enough for a path walk on a slow cluster. */
@@ -61,7 +64,7 @@ public final class NameResolver {
   private final NamespaceClient namespace;
   private final AttributeSource source;
   private final DirectoryPrefetcher code;
-  private final InodeId root;
+  private final KernelNodes nodes;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
 
@@ -85,11 +88,14 @@ public final class NameResolver {
   }
 
   NameResolver(
-      NamespaceClient namespace, AttributeSource source, DirectoryPrefetcher code, InodeId root) {
+      NamespaceClient namespace,
+      AttributeSource source,
+      DirectoryPrefetcher code,
+      KernelNodes nodes) {
     this.namespace = namespace;
     this.source = source;
     this.code = code;
-    this.root = root;
+    this.nodes = nodes;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
     this.retrying = new RetryingThreads(namespace.state());
     if (!retrying.isEmpty()) {
@@ -137,11 +143,15 @@ public final class NameResolver {
   }
 
   /** Looks a name up at the metaserver; its file stays available for the open that follows. */
-  Attributes lookupAndHold(InodeId parent, ByteString name) throws ErrorCodeException {
+  public Attributes lookupAndHold(InodeId parent, ByteString name) throws ErrorCodeException {
     for (int attempts = 1; ; attempts++) {
       InodeId child = namespace.fetchChild(parent, name);
       try {
-        lookedUp.hold(namespace.attributes(child));
+        Attributes found = namespace.attributes(child);
+        lookedUp.hold(found);
+        if (!found.isRegular() && areNamesCurrent()) {
+          namespace.keepAfterRemoval(found);
+        }
         return source.attributes(child);
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.ENOENT || attempts == LOOKUPS_MAX) {
@@ -162,7 +172,8 @@ public final class NameResolver {
     if (found.nlink() == 0) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
-    boolean stays = !dotDot || !found.isDirectory() || inode.equals(root);
+    boolean stays =
+        !dotDot || !found.isDirectory() || inode.equals(nodes.inodeOf(KernelNodes.ROOT));
     return source.attributes(stays ? inode : new InodeId(found.parent()));
   }
 
@@ -187,10 +198,12 @@ public final class NameResolver {
   /**
    * Returns the timeouts for one reply to the kernel.
    *
+   * @param parentNode see {@link KernelNodes}
    * @param now the wall clock time
    * @param noOpen whether the kernel skips opens, so that no name needs to be current
    */
-  public EntryTimeouts entryTimeouts(InodeId parent, Timestamp now, boolean noOpen) {
+  public EntryTimeouts entryTimeouts(long parentNode, Timestamp now, boolean noOpen) {
+    InodeId parent = nodes.inodeOf(parentNode);
     MetaOptions options = namespace.options();
     Duration pinned =
         options.entryTimeout().compareTo(KernelNameTracker.TIMEOUT_MAX) < 0
@@ -209,10 +222,29 @@ public final class NameResolver {
               || (child.isDirectory()
                   && (age(child, now) > QUIET_SUBDIRECTORY_SECONDS
                       || countLookup(child.id()) > NEW_DIRECTORY_LOOKUPS));
-      return mayPin && !pinned.isZero() && namespace.pinName(parent, name, child.id())
+      return mayPin
+              && !pinned.isZero()
+              && namespace.pinName(parent, name, child.id(), () -> nodes.onPin(parentNode))
           ? pinned
           : Duration.ZERO;
     };
+  }
+
+  /**
+   * To be called after a removal or rename in a directory node. The kernel updates only that node,
+   * so this waits until the names that it has cached in the directory's other nodes have expired.
+   */
+  public void awaitOtherNodes(long directory) throws InterruptedIOException {
+    long nanos = nodes.nanosPinnedInOtherNodes(directory);
+    if (nanos > 0) {
+      namespace.pausePinning();
+      try {
+        TimeUnit.NANOSECONDS.sleep(nanos);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new InterruptedIOException("interrupted while cached names were expiring");
+      }
+    }
   }
 
   void onDirectoryCreated(InodeId directory) {
@@ -243,6 +275,29 @@ public final class NameResolver {
   /** Whether an open may be the retry after an ESTALE. Call it once for each open. */
   public boolean isRetry(int thread) {
     return retrying.take(thread);
+  }
+
+  /** Like {@link #isRetry}, without ending the thread's retry. */
+  public boolean mayBeRetrying(int thread) {
+    return retrying.contains(thread);
+  }
+
+  /**
+   * Whether a request that has found its inode removed must fail with ENOENT, because the kernel
+   * may have used its one retry. That is correct for a directory or a held inode: it either lost
+   * its name during the call, or was reached through a descriptor or a working directory.
+   *
+   * @param isDirectory whether the kind of request shows that the inode was a directory
+   */
+  public boolean isRemovalFinal(int thread, long node, boolean isDirectory) {
+    return areNamesCurrent()
+        && retrying.contains(thread)
+        && (isDirectory || nodes.isDirectory(node) || lookedUp.held(nodes.inodeOf(node)) != null);
+  }
+
+  /** Whether the mount's options keep the kernel from caching a name without a lease. */
+  private boolean areNamesCurrent() {
+    return namespace.options().unleasedNameTimeout(false).isZero();
   }
 
   private void startRetryPeriod() {

@@ -52,6 +52,10 @@ final class RetryingThreads {
         && (thread == 0 || threads.asMap().remove(thread) != null);
   }
 
+  boolean contains(int thread) {
+    return threads.getIfPresent(thread) != null;
+  }
+
   boolean isEmpty() {
     return threads.asMap().isEmpty();
   }

@@ -22,6 +22,7 @@ public final class Vfs {
   private final NameResolver paths;
   private final AttributeOperations attributes;
   private final EntryOperations entries;
+  private final KernelNodes nodes;
   private final HandleOperations handles;
   private final ReadOperations reads;
   private final WriteOperations writes;
@@ -52,8 +53,8 @@ public final class Vfs {
     this.kernelCache = kernelCache;
     this.quotas = new QuotaEnforcer(namespace, files);
     this.attributes = new AttributeOperations(namespace, files, quotas, kernelCache, options);
-    this.paths =
-        new NameResolver(namespace, attributes::get, siblings.directories(), options.root());
+    this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
+    this.paths = new NameResolver(namespace, attributes::get, siblings.directories(), nodes);
     this.entries = new EntryOperations(namespace, paths, files, quotas, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
     this.handles = new HandleOperations(namespace, files, entries, locks, kernelCache, options);
@@ -114,6 +115,10 @@ public final class Vfs {
 
   public InodeId root() {
     return options.root();
+  }
+
+  public KernelNodes nodes() {
+    return nodes;
   }
 
   public NameResolver paths() {

@@ -119,9 +119,9 @@ class CachedPathLocksTest {
     vfs.attributes().get(InodeId.ROOT);
     InodeId inode = vfs.paths().lookup(InodeId.ROOT, NAME).id();
     vfs.paths()
-        .entryTimeouts(InodeId.ROOT, WallClock.SYSTEM.now(), false)
+        .entryTimeouts(KernelNodes.ROOT, WallClock.SYSTEM.now(), false)
         .grant(NAME, vfs.attributes().get(inode));
-    mount.namespace.pinName(InodeId.ROOT, NAME, inode);
+    mount.namespace.pinName(InodeId.ROOT, NAME, inode, () -> {});
     long handle = vfs.handles().open(inode, OpenMode.READ).handle();
     vfs.handles().refreshLength(handle, () -> {});
     assertThat(vfs.reads().read(handle, 0, ByteBuffer.allocate(BYTES))).isEqualTo(BYTES);

@@ -107,7 +107,7 @@ class PinnedNamesTest {
             .setSeconds(mount.vfs.attributes().get(ROOT).ctimeSeconds() + seconds)
             .build();
     Attributes child = mount.vfs.paths().lookup(ROOT, name(entry));
-    return mount.vfs.paths().entryTimeouts(ROOT, now, false).grant(name(entry), child);
+    return mount.vfs.paths().entryTimeouts(KernelNodes.ROOT, now, false).grant(name(entry), child);
   }
 
   /** Gives names to the reader's kernel, and returns the time until which it caches them. */

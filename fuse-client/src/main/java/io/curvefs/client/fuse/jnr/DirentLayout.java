@@ -68,8 +68,9 @@ final class DirentLayout {
    *
    * @param cacheSeconds how long the kernel may cache the entry and the attributes
    */
-  static void putLookupResult(ByteBuffer data, Attributes attributes, double cacheSeconds) {
-    data.putLong(attributes.id().value()).putLong(attributes.generation());
+  static void putLookupResult(
+      ByteBuffer data, long node, Attributes attributes, double cacheSeconds) {
+    data.putLong(node).putLong(attributes.generation());
     long seconds = (long) cacheSeconds;
     int nanos = (int) ((cacheSeconds - seconds) * 1e9);
     data.putLong(seconds).putLong(seconds).putInt(nanos).putInt(nanos);

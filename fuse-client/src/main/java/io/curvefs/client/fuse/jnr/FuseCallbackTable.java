@@ -142,7 +142,7 @@ final class FuseCallbackTable {
 
   void set(FuseOperation slot, SixArgHandler operation) {
     NativeCallback plain =
-        (a, b, c, d, e, f) -> requests.run(slot, a, () -> operation.call(a, b, c, d, e, f));
+        (a, b, c, d, e, f) -> requests.run(slot, a, b, () -> operation.call(a, b, c, d, e, f));
     NativeCallback callback = trace == null ? plain : trace.traced(slot, plain);
     Pointer function =
         Runtime.getSystemRuntime()

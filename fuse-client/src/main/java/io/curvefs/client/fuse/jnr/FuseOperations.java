@@ -9,14 +9,11 @@ import io.curvefs.client.meta.FileSystemUsage;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
-import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
@@ -48,16 +45,6 @@ final class FuseOperations {
   private static final int DIRECT =
       System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
 
-  private static final int EXCLUSIVE = 0200;
-
-  /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
-  private static final int NO_REPLACE = 1;
-
-  private static final int EXCHANGE = 2;
-
-  private static final ByteString DOT = ByteString.copyFromUtf8(".");
-  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
-
   /** A bucket has no capacity limit, but df needs a total: 1 PiB and 2^40 files. */
   private static final long TOTAL_BYTES = 1L << 50;
 
@@ -73,12 +60,15 @@ final class FuseOperations {
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
   private final FuseOpcodeTranslator opcodeShim;
+  private final FuseNameCallbacks names;
+  private final CreateRaceResolver creates;
 
   /**
    * Creates the request handlers.
    *
    * @param pages invalidates stale pages in the kernel
    * @param noOpen whether the kernel skips open requests
+   * @param acls whether the kernel enforces ACLs
    * @param passthroughFiles the passthrough files, or null if passthrough is disabled
    * @param opcodeShim supplies the request fields that libfuse does not know
    */
@@ -91,6 +81,7 @@ final class FuseOperations {
       LongConsumer invalidateAttributes,
       PageInvalidator pages,
       boolean noOpen,
+      boolean acls,
       @Nullable PassthroughFiles passthroughFiles,
       FuseOpcodeTranslator opcodeShim) {
     this.vfs = vfs;
@@ -103,6 +94,8 @@ final class FuseOperations {
     this.noOpen = noOpen;
     this.passthroughFiles = passthroughFiles;
     this.opcodeShim = opcodeShim;
+    this.names = new FuseNameCallbacks(vfs, replies, clock, noOpen, opcodeShim, this::beforeReply);
+    this.creates = new CreateRaceResolver(vfs, replies, clock, acls);
   }
 
   /**
@@ -140,17 +133,9 @@ final class FuseOperations {
   }
 
   void install(FuseCallbackTable callbacks) {
-    callbacks.set(FuseOperation.LOOKUP, this::lookup);
+    names.install(callbacks);
     callbacks.set(FuseOperation.GETATTR, this::getattr);
     callbacks.set(FuseOperation.SETATTR, this::setattr);
-    callbacks.set(FuseOperation.READLINK, this::readlink);
-    callbacks.set(FuseOperation.MKNOD, this::mknod);
-    callbacks.set(FuseOperation.MKDIR, this::mkdir);
-    callbacks.set(FuseOperation.UNLINK, this::unlink);
-    callbacks.set(FuseOperation.RMDIR, this::rmdir);
-    callbacks.set(FuseOperation.SYMLINK, this::symlink);
-    callbacks.set(FuseOperation.RENAME, this::rename);
-    callbacks.set(FuseOperation.LINK, this::link);
     callbacks.set(FuseOperation.OPEN, this::open);
     callbacks.set(FuseOperation.READ, this::read);
     callbacks.set(FuseOperation.WRITE, this::write);
@@ -165,145 +150,20 @@ final class FuseOperations {
     callbacks.set(FuseOperation.CREATE, this::create);
   }
 
-  // ---- namespace ----
-
-  private void lookup(long request, long parent, long nameAddress) throws IOException {
-    InodeId directory = requests.inode(parent);
-    ByteString name = FuseRequestRunner.name(nameAddress);
-    boolean isDots = name.equals(DOT) || name.equals(DOT_DOT);
-    Attributes found;
-    try {
-      found =
-          isDots
-              ? vfs.paths().lookupDots(directory, name.equals(DOT_DOT))
-              : vfs.paths().lookup(directory, name);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOENT) {
-        throw e;
-      }
-      replies.negativeEntry(request);
-      return;
-    }
-    if (noOpen) {
-      pages.await();
-    }
-    vfs.lengths().beforeReply(found);
-    if (found.id().equals(vfs.root())) {
-      replies.rootEntry(request, found);
-    } else {
-      replies.entry(
-          request, found, isDots ? Duration.ZERO : entryTimeouts(parent).grant(name, found));
-    }
-  }
-
-  /** Replies with the entry that a request has created. */
-  private void replyEntry(long request, long parent, long nameAddress, Attributes child) {
-    replies.entry(request, child, entryTimeout(parent, nameAddress, child));
-  }
-
-  private Duration entryTimeout(long parent, long nameAddress, Attributes child) {
-    return entryTimeouts(parent).grant(FuseRequestRunner.name(nameAddress), child);
-  }
-
-  private NameResolver.EntryTimeouts entryTimeouts(long parent) {
-    return vfs.paths().entryTimeouts(requests.inode(parent), clock.now(), noOpen);
-  }
-
-  private void mknod(long request, long parent, long nameAddress, long mode, long device)
-      throws IOException {
-    make(request, parent, nameAddress, StatLayout.typeOf((int) mode), (int) mode, (int) device);
-  }
-
-  private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
-    make(request, parent, nameAddress, FileType.DIRECTORY, (int) mode, 0);
-  }
-
-  private void make(
-      long request, long parent, long nameAddress, FileType type, int mode, int device)
-      throws IOException {
-    Attributes made =
-        vfs.entries()
-            .make(
-                replies.caller(request),
-                requests.inode(parent),
-                FuseRequestRunner.name(nameAddress),
-                type,
-                StatLayout.permissions(mode),
-                device);
-    replyEntry(request, parent, nameAddress, made);
-  }
-
-  private void symlink(long request, long target, long parent, long nameAddress)
-      throws IOException {
-    replyEntry(
-        request,
-        parent,
-        nameAddress,
-        vfs.entries()
-            .symlink(
-                replies.caller(request),
-                requests.inode(parent),
-                FuseRequestRunner.name(nameAddress),
-                FuseRequestRunner.name(target)));
-  }
-
-  private void link(long request, long inode, long newParent, long newName) throws IOException {
-    vfs.entries()
-        .link(requests.inode(inode), requests.inode(newParent), FuseRequestRunner.name(newName));
-    // The kernel takes the file length from this reply, so the attributes must include uncommitted
-    // writes.
-    replyEntry(request, newParent, newName, attributes(requests.inode(inode)));
-  }
-
-  private void unlink(long request, long parent, long nameAddress) throws IOException {
-    ByteString name = FuseRequestRunner.name(nameAddress);
-    vfs.entries().unlink(requests.inode(parent), name);
-    replies.done(request);
-  }
-
-  private void rmdir(long request, long parent, long nameAddress) throws IOException {
-    ByteString name = FuseRequestRunner.name(nameAddress);
-    vfs.entries().removeDirectory(requests.inode(parent), name);
-    replies.done(request);
-  }
-
-  private void rename(long request, long parent, long nameAddress, long newParent, long newName)
-      throws IOException {
-    InodeId from = requests.inode(parent);
-    InodeId to = requests.inode(newParent);
-    ByteString source = FuseRequestRunner.name(nameAddress);
-    ByteString target = FuseRequestRunner.name(newName);
-    switch (opcodeShim.renameFlags()) {
-      case 0 -> vfs.entries().rename(from, source, to, target);
-      case NO_REPLACE -> vfs.entries().renameNoReplace(from, source, to, target);
-      case EXCHANGE -> vfs.entries().exchange(from, source, to, target);
-      default -> throw new ErrorCodeException(ErrorCode.EINVAL);
-    }
-    replies.done(request);
-  }
-
-  private void readlink(long request, long inode) throws IOException {
-    ByteString target = vfs.paths().readLink(requests.inode(inode));
-    replies.link(request, target.toByteArray());
-  }
-
   // ---- attributes ----
 
   private void getattr(long request, long inode, long fileInfo) throws IOException {
-    replies.attributes(request, attributes(requests.inode(inode)));
+    Attributes found = vfs.attributes().get(requests.inode(inode));
+    beforeReply(found);
+    replies.attributes(request, found);
   }
 
-  /**
-   * Returns the current attributes. Stale pages are invalidated before the caller can see the new
-   * attributes.
-   */
-  private Attributes attributes(InodeId inode) throws ErrorCodeException {
-    Attributes found = vfs.attributes().get(inode);
+  /** Invalidates stale pages before the caller can see new attributes. */
+  private void beforeReply(Attributes found) {
     if (noOpen) {
       pages.await();
     }
     vfs.lengths().beforeReply(found);
-    return found;
   }
 
   private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
@@ -343,31 +203,26 @@ final class FuseOperations {
             vfs.handles().release(handle);
           }
         });
-    OpenResult opened;
-    try {
-      opened =
-          vfs.handles()
-              .createOpen(
-                  replies.caller(request),
-                  requests.inode(parent),
-                  FuseRequestRunner.name(nameAddress),
-                  StatLayout.permissions((int) mode));
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.EEXIST || (FuseReplies.flags(fileInfo) & EXCLUSIVE) != 0) {
-        throw e;
-      }
-      // Another host created the file first: ESTALE makes the kernel repeat the lookup and open the
-      // existing file.
-      vfs.paths().invalidateName(requests.inode(parent), FuseRequestRunner.name(nameAddress));
-      throw new ErrorCodeException(ErrorCode.ESTALE);
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    OpenResult opened =
+        creates.createOrOpen(
+            request,
+            requests.inode(parent),
+            name,
+            StatLayout.permissions((int) mode),
+            FuseReplies.flags(fileInfo));
+    if (opened == null) {
+      requests.retry(request);
+      return;
     }
     long handle = opened.handle();
     boolean delivered = false;
     try {
       Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
-      delivered =
-          replies.created(
-              request, fileInfo, handle, attributes, entryTimeout(parent, nameAddress, attributes));
+      beforeReply(attributes);
+      long node = vfs.nodes().assign(parent, name, attributes);
+      Duration timeout = names.entryTimeouts(parent).grant(name, attributes);
+      delivered = replies.created(request, fileInfo, opened, node, attributes, timeout);
     } finally {
       if (!delivered) {
         abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
@@ -571,7 +426,7 @@ final class FuseOperations {
       if (noOpen) {
         pages.await();
       }
-      reply.finish(entryTimeouts(inode));
+      reply.finish(names.entryTimeouts(inode), vfs.nodes(), inode);
     } else {
       vfs.directories()
           .read(

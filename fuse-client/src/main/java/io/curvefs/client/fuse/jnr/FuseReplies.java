@@ -4,6 +4,8 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.vfs.KernelNodes;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
@@ -138,26 +140,19 @@ final class FuseReplies {
    *
    * @param timeout how long the kernel may cache the entry
    */
-  void entry(long request, Attributes attributes, Duration timeout) {
-    completeRequest().fuse_reply_entry(request, entry(attributes, timeout));
+  void entry(long request, long node, Attributes attributes, Duration timeout) {
+    completeRequest().fuse_reply_entry(request, entry(node, attributes, timeout));
   }
 
-  private long entry(Attributes attributes, Duration timeout) {
+  private long entry(long node, Attributes attributes, Duration timeout) {
     long entry = scratch.get().entry;
-    NativeMemory.putLong(entry, attributes.id().value());
-    NativeMemory.putLong(entry + 8, attributes.generation()); // the kernel compares 32 bits
+    NativeMemory.putLong(entry, node);
+    // The kernel compares 32 bits of the generation, and requires 0 for the root.
+    NativeMemory.putLong(entry + 8, node == KernelNodes.ROOT ? 0 : attributes.generation());
     StatLayout.write(entry + ENTRY_ATTR, attributes);
     NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
     NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, timeout.toNanos() / 1e9);
     return entry;
-  }
-
-  /** Replies with the entry of the mount's root, for which the kernel uses a fixed inode number. */
-  void rootEntry(long request, Attributes attributes) {
-    long entry = entry(attributes, Duration.ZERO);
-    NativeMemory.putLong(entry, FuseRequestRunner.KERNEL_ROOT);
-    NativeMemory.putLong(entry + 8, 0);
-    completeRequest().fuse_reply_entry(request, entry);
   }
 
   /** Replies that the name does not exist. The kernel may cache the negative entry. */
@@ -226,9 +221,15 @@ final class FuseReplies {
 
   /** Replies to a create request; see {@link #opened}. */
   boolean created(
-      long request, long fileInfo, long handle, Attributes attributes, Duration timeout) {
-    setHandle(fileInfo, handle, true);
-    return completeRequest().fuse_reply_create(request, entry(attributes, timeout), fileInfo) == 0;
+      long request,
+      long fileInfo,
+      OpenResult opened,
+      long node,
+      Attributes attributes,
+      Duration timeout) {
+    setHandle(fileInfo, opened.handle(), opened.keepPages());
+    return completeRequest().fuse_reply_create(request, entry(node, attributes, timeout), fileInfo)
+        == 0;
   }
 
   private static void setHandle(long fileInfo, long handle, boolean keepPages) {

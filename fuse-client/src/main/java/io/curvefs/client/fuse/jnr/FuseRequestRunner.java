@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
@@ -17,9 +18,6 @@ import java.util.Set;
  * and names. Thread-safe.
  */
 final class FuseRequestRunner {
-  /** The kernel's number for the root of the mount, whichever directory that is. */
-  static final long KERNEL_ROOT = 1;
-
   /**
    * The operations on an inode that the kernel found by name. Another host may have replaced it
    * under that name. ESTALE makes the kernel repeat the lookup, whereas ENOENT would reach the
@@ -37,14 +35,28 @@ final class FuseRequestRunner {
           FuseOperation.LISTXATTR,
           FuseOperation.REMOVEXATTR);
 
-  private final InodeId root;
+  /** The operations whose ESTALE means that their directory has been removed. */
+  private static final Set<FuseOperation> IN_DIRECTORY =
+      EnumSet.of(
+          FuseOperation.LOOKUP,
+          FuseOperation.MKNOD,
+          FuseOperation.MKDIR,
+          FuseOperation.UNLINK,
+          FuseOperation.RMDIR,
+          FuseOperation.SYMLINK,
+          FuseOperation.RENAME,
+          FuseOperation.LINK,
+          FuseOperation.CREATE,
+          FuseOperation.OPENDIR);
+
+  private final KernelNodes nodes;
   private final FuseReplies replies;
   private final FuseMetrics metrics;
 
   private final NameResolver paths;
 
   FuseRequestRunner(Vfs vfs, FuseReplies replies, FuseMetrics metrics) {
-    this.root = vfs.root();
+    this.nodes = vfs.nodes();
     this.paths = vfs.paths();
     this.replies = replies;
     this.metrics = metrics;
@@ -55,30 +67,51 @@ final class FuseRequestRunner {
     void run() throws IOException;
   }
 
-  /** Runs a request handler, and replies with an errno if it fails. */
-  void run(FuseOperation operation, long request, RequestAction work) {
+  /**
+   * Runs a request handler, and replies with an errno if it fails.
+   *
+   * @param node the handler's first argument, which is a node id for all operations on an inode
+   */
+  void run(FuseOperation operation, long request, long node, RequestAction work) {
     try {
       replies.startRequest(operation, request);
       work.run();
     } catch (Throwable failure) {
       // No exception may propagate into libfuse, and every request needs a reply.
-      int errno = ErrnoMapper.of(operation, failure);
-      if (errno == ErrorCode.ENOENT.code() && ON_NAMED_INODE.contains(operation)) {
-        errno = ErrorCode.ESTALE.code();
-      }
-      // Linux retries only system calls that take a path.
-      if (errno == ErrorCode.ESTALE.code() && operation != FuseOperation.READ) {
-        paths.expectRetry(replies.callerThread(request));
-      }
-      replies.error(request, errno);
+      fail(operation, request, node, ErrnoMapper.of(operation, failure));
     } finally {
 
       metrics.done(); // a blocking lock request is replied to later, by another thread
     }
   }
 
-  InodeId inode(long kernelInode) {
-    return kernelInode == KERNEL_ROOT ? root : new InodeId(kernelInode);
+  private void fail(FuseOperation operation, long request, long node, int errno) {
+    boolean isStale = errno == ErrorCode.ESTALE.code();
+    boolean isDirectoryGone = isStale && IN_DIRECTORY.contains(operation);
+    if (isDirectoryGone
+        || (errno == ErrorCode.ENOENT.code() && ON_NAMED_INODE.contains(operation))) {
+      if (paths.isRemovalFinal(replies.callerThread(request), node, isDirectoryGone)) {
+        replies.error(request, ErrorCode.ENOENT.code());
+      } else {
+        retry(request);
+      }
+    } else if (isStale && operation == FuseOperation.READDIR) {
+      replies.error(request, ErrorCode.ENOENT.code()); // libc takes it for the end of the listing
+    } else if (isStale && operation != FuseOperation.READ) {
+      retry(request);
+    } else {
+      replies.error(request, errno);
+    }
+  }
+
+  /** Replies ESTALE, after which Linux repeats a system call that takes a path, but only once. */
+  void retry(long request) {
+    paths.expectRetry(replies.callerThread(request));
+    replies.error(request, ErrorCode.ESTALE.code());
+  }
+
+  InodeId inode(long node) {
+    return nodes.inodeOf(node);
   }
 
   static ByteString name(long address) {

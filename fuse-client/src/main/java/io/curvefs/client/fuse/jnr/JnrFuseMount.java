@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.LongStream;
 import jnr.ffi.LibraryLoader;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -129,8 +130,8 @@ public final class JnrFuseMount {
     }
     vfs.trees()
         .setKernel(
-            (parent, name) -> kernel.invalidateEntry(kernelInode(parent), name),
-            inode -> kernel.invalidateAttributes(kernelInode(inode)));
+            (parent, name) -> nodesOf(parent).forEach(node -> kernel.invalidateEntry(node, name)),
+            inode -> nodesOf(inode).forEach(kernel::invalidateAttributes));
     FuseOpcodeTranslator newer = new FuseOpcodeTranslator();
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
@@ -159,6 +160,7 @@ public final class JnrFuseMount {
             kernel::invalidateAttributes,
             pages,
             options.noOpen(),
+            options.acls(),
             localFiles,
             newer)
         .install(callbacks);
@@ -188,8 +190,8 @@ public final class JnrFuseMount {
     }
   }
 
-  private long kernelInode(InodeId inode) {
-    return inode.equals(vfs.root()) ? FuseRequestRunner.KERNEL_ROOT : inode.value();
+  private LongStream nodesOf(InodeId inode) {
+    return LongStream.of(vfs.nodes().nodesOf(inode));
   }
 
   /** Drops the previous worker's unclaimed notes, once its requests have been served. */

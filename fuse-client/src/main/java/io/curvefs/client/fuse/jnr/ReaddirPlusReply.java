@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.OpenDirectories;
 import io.curvefs.id.InodeId;
@@ -44,13 +45,14 @@ final class ReaddirPlusReply implements OpenDirectories.EntryVisitor {
    * its attributes, so the kernel refreshes it with a lookup, which also prefetches the adjacent
    * entries.
    */
-  void finish(NameResolver.EntryTimeouts timeouts) {
+  void finish(NameResolver.EntryTimeouts timeouts, KernelNodes nodes, long directory) {
     int end = data.position();
     for (ListedEntry entry : entries) {
       Duration timeout = timeouts.grant(entry.name, entry.attributes);
       if (!timeout.isZero()) {
         DirentLayout.putLookupResult(
             data.position(entry.position),
+            nodes.assign(directory, entry.name, entry.attributes),
             entry.attributes,
             Math.min(attributeSeconds, timeout.toNanos() / 1e9));
       }

@@ -22,7 +22,7 @@ public final class KernelNameTracker {
   /** Includes a margin, because Linux starts a timeout only when the caller runs again. */
   public static final long LIFETIME_NANOS = TIMEOUT_MAX.plusSeconds(1).toNanos();
 
-  /** See {@link #onRemoval}. */
+  /** See {@link #pause}. */
   private static final long PAUSE_NANOS = 10 * LIFETIME_NANOS;
 
   private final LongSupplier nanoTime;
@@ -77,8 +77,13 @@ public final class KernelNameTracker {
    */
   public void onRemoval(long durationNanos) {
     if (durationNanos > TIMEOUT_MAX.toNanos()) {
-      pausedUntil = nanoTime.getAsLong() + PAUSE_NANOS;
+      pause();
     }
+  }
+
+  /** Pins no names for a while, so that the removals which follow need not wait. */
+  public void pause() {
+    pausedUntil = nanoTime.getAsLong() + PAUSE_NANOS;
   }
 
   private synchronized Generation rotate(long now) {

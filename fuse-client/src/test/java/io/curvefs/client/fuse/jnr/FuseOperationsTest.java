@@ -11,7 +11,9 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.Timer;
@@ -34,6 +36,13 @@ import org.junit.jupiter.api.io.TempDir;
 class FuseOperationsTest {
   private static final long REQUEST = 77;
   private static final int GONE = -ErrorCode.ENOENT.code();
+  private static final int O_WRONLY = 1;
+  private static final int O_EXCL = 0200;
+  private static final int O_TRUNC = 01000;
+
+  /** Above the largest thread id of Linux. */
+  private static int lastThread = 1 << 23;
+
   private static LocalCluster cluster;
   private static LocalMount mount;
   private static long root;
@@ -86,6 +95,7 @@ class FuseOperationsTest {
             inode -> {},
             new PageInvalidator(inode -> {}, registry),
             false,
+            true,
             null,
             new FuseOpcodeTranslator())
         .install(callbacks);
@@ -178,6 +188,39 @@ class FuseOperationsTest {
     create("e");
 
     assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_err");
+    assertThat(mount.vfs.openHandles()).isZero();
+  }
+
+  /** Creates a name that exists, as after a race with another host, and again as the retry. */
+  private void createExisting(String file, int uid, int flags) {
+    NativeMemory.putInt(context, uid);
+    NativeMemory.putInt(context + 4, uid);
+    NativeMemory.putInt(context + 8, ++lastThread);
+    NativeMemory.putInt(fileInfo, flags);
+    create(file);
+    create(file);
+  }
+
+  @Test
+  void a_create_that_loses_the_race_twice_opens_the_file_if_the_caller_may() throws IOException {
+    InodeId file = new InodeId(file("raced"));
+    mount.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(10));
+    int stale = ErrorCode.ESTALE.code();
+
+    createExisting("raced", 1000, O_WRONLY | O_TRUNC);
+    createExisting("raced", 1000, O_TRUNC);
+    assertThat(answers).containsOnly("fuse_reply_err");
+    errors.clear();
+    createExisting("raced", 0, O_WRONLY | O_EXCL);
+    assertThat(errors).containsOnly(ErrorCode.EEXIST.code());
+
+    errors.clear();
+    createExisting("raced", 1000, 0);
+    createExisting("raced", 0, O_WRONLY);
+    assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(10);
+    createExisting("raced", 0, O_WRONLY | O_TRUNC);
+    assertThat(mount.vfs.attributes().get(file).length()).isZero();
+    assertThat(errors).containsExactly(stale, stale, stale);
     assertThat(mount.vfs.openHandles()).isZero();
   }
 

@@ -1,0 +1,191 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.KernelNodes;
+import io.curvefs.client.vfs.NameResolver;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.function.Consumer;
+
+/** Maps the FUSE requests that resolve or change names to VFS calls. Thread-safe. */
+final class FuseNameCallbacks {
+  /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
+  private static final int NO_REPLACE = 1;
+
+  private static final int EXCHANGE = 2;
+
+  private static final ByteString DOT = ByteString.copyFromUtf8(".");
+  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
+
+  private final Vfs vfs;
+  private final KernelNodes nodes;
+  private final FuseReplies replies;
+  private final WallClock clock;
+  private final boolean noOpen;
+  private final FuseOpcodeTranslator opcodeShim;
+  private final Consumer<Attributes> beforeReply;
+
+  /**
+   * Creates the request handlers.
+   *
+   * @param beforeReply prepares the kernel's caches for the attributes of an existing inode
+   */
+  FuseNameCallbacks(
+      Vfs vfs,
+      FuseReplies replies,
+      WallClock clock,
+      boolean noOpen,
+      FuseOpcodeTranslator opcodeShim,
+      Consumer<Attributes> beforeReply) {
+    this.vfs = vfs;
+    this.nodes = vfs.nodes();
+    this.replies = replies;
+    this.clock = clock;
+    this.noOpen = noOpen;
+    this.opcodeShim = opcodeShim;
+    this.beforeReply = beforeReply;
+  }
+
+  void install(FuseCallbackTable callbacks) {
+    callbacks.set(FuseOperation.LOOKUP, this::lookup);
+    callbacks.set(FuseOperation.READLINK, this::readlink);
+    callbacks.set(FuseOperation.MKNOD, this::mknod);
+    callbacks.set(FuseOperation.MKDIR, this::mkdir);
+    callbacks.set(FuseOperation.UNLINK, this::unlink);
+    callbacks.set(FuseOperation.RMDIR, this::rmdir);
+    callbacks.set(FuseOperation.SYMLINK, this::symlink);
+    callbacks.set(FuseOperation.RENAME, this::rename);
+    callbacks.set(FuseOperation.LINK, this::link);
+  }
+
+  private void lookup(long request, long parent, long nameAddress) throws IOException {
+    InodeId directory = nodes.inodeOf(parent);
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    boolean isDots = name.equals(DOT) || name.equals(DOT_DOT);
+    Attributes found;
+    try {
+      found =
+          isDots
+              ? vfs.paths().lookupDots(directory, name.equals(DOT_DOT))
+              : vfs.paths().lookup(directory, name);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      replies.negativeEntry(request);
+      return;
+    }
+    beforeReply.accept(found);
+    if (isDots) {
+      replies.entry(request, nodes.assignParent(parent, found.id()), found, Duration.ZERO);
+    } else if (found.id().equals(vfs.root())) {
+      replies.entry(request, KernelNodes.ROOT, found, Duration.ZERO);
+    } else {
+      replyEntry(request, parent, name, found);
+    }
+  }
+
+  private void replyEntry(long request, long parent, ByteString name, Attributes child) {
+    long node = nodes.assign(parent, name, child);
+    replies.entry(request, node, child, entryTimeouts(parent).grant(name, child));
+  }
+
+  NameResolver.EntryTimeouts entryTimeouts(long parent) {
+    return vfs.paths().entryTimeouts(parent, clock.now(), noOpen);
+  }
+
+  private void mknod(long request, long parent, long nameAddress, long mode, long device)
+      throws IOException {
+    make(request, parent, nameAddress, StatLayout.typeOf((int) mode), (int) mode, (int) device);
+  }
+
+  private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
+    make(request, parent, nameAddress, FileType.DIRECTORY, (int) mode, 0);
+  }
+
+  private void make(
+      long request, long parent, long nameAddress, FileType type, int mode, int device)
+      throws IOException {
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    Attributes made =
+        vfs.entries()
+            .make(
+                replies.caller(request),
+                nodes.inodeOf(parent),
+                name,
+                type,
+                StatLayout.permissions(mode),
+                device);
+    replyEntry(request, parent, name, made);
+  }
+
+  private void symlink(long request, long target, long parent, long nameAddress)
+      throws IOException {
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    Attributes made =
+        vfs.entries()
+            .symlink(
+                replies.caller(request),
+                nodes.inodeOf(parent),
+                name,
+                FuseRequestRunner.name(target));
+    replyEntry(request, parent, name, made);
+  }
+
+  private void link(long request, long inode, long newParent, long newName) throws IOException {
+    ByteString name = FuseRequestRunner.name(newName);
+    vfs.entries().link(nodes.inodeOf(inode), nodes.inodeOf(newParent), name);
+    // The kernel takes the file length from this reply, so the attributes must include uncommitted
+    // writes.
+    Attributes linked = vfs.attributes().get(nodes.inodeOf(inode));
+    beforeReply.accept(linked);
+    replyEntry(request, newParent, name, linked);
+  }
+
+  private void unlink(long request, long parent, long nameAddress) throws IOException {
+    vfs.entries().unlink(nodes.inodeOf(parent), FuseRequestRunner.name(nameAddress));
+    vfs.paths().awaitOtherNodes(parent);
+    replies.done(request);
+  }
+
+  private void rmdir(long request, long parent, long nameAddress) throws IOException {
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    vfs.entries().removeDirectory(nodes.inodeOf(parent), name);
+    nodes.onRemoved(parent, name);
+    vfs.paths().awaitOtherNodes(parent);
+    replies.done(request);
+  }
+
+  private void rename(long request, long parent, long nameAddress, long newParent, long newName)
+      throws IOException {
+    InodeId from = nodes.inodeOf(parent);
+    InodeId to = nodes.inodeOf(newParent);
+    ByteString source = FuseRequestRunner.name(nameAddress);
+    ByteString target = FuseRequestRunner.name(newName);
+    int flags = opcodeShim.renameFlags();
+    KernelNodes.NameChange change =
+        switch (flags) {
+          case 0 -> () -> vfs.entries().rename(from, source, to, target);
+          case NO_REPLACE -> () -> vfs.entries().renameNoReplace(from, source, to, target);
+          case EXCHANGE -> () -> vfs.entries().exchange(from, source, to, target);
+          default -> throw new ErrorCodeException(ErrorCode.EINVAL);
+        };
+    nodes.rename(parent, source, newParent, target, flags == EXCHANGE, change);
+    vfs.paths().awaitOtherNodes(parent);
+    vfs.paths().awaitOtherNodes(newParent);
+    replies.done(request);
+  }
+
+  private void readlink(long request, long inode) throws IOException {
+    ByteString target = vfs.paths().readLink(nodes.inodeOf(inode));
+    replies.link(request, target.toByteArray());
+  }
+}
