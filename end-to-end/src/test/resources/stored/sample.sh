@@ -18,7 +18,7 @@ attach() { # FILE-SYSTEM [OPTIONS]
 }
 list() ( # what a file system holds, but for what write-back has not sent yet
   cd "$1"
-  find . -mindepth 1 ! -path './unsent*' -printf '%y %m %U:%G %s %n %T@ %p -> %l\n' | LC_ALL=C sort -k7
-  find . -type f ! -path './unsent*' -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
+  find . -mindepth 1 ! -path './unsent*' ! -path '*.snapshots*' -printf '%y %m %U:%G %s %n %T@ %p -> %l\n' | LC_ALL=C sort -k7
+  find . -type f ! -path './unsent*' ! -path '*.snapshots*' -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
   getfattr -n user.note tree/file4
 )

@@ -3,6 +3,7 @@ package io.curvefs.e2e.recovery;
 import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Daemon;
@@ -29,6 +30,9 @@ class StoredDataCompatibilityTest {
 
   /** This release has no authentication, ACLs, quotas or backups in its sample. */
   private static final String FIRST_RELEASE = "615ea76";
+
+  private static final List<String> WITHOUT_SNAPSHOTS =
+      List.of(FIRST_RELEASE, "42136e6f", "01bde676");
 
   // The stored metadata refers to this directory and these ports.
   private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
@@ -84,6 +88,9 @@ class StoredDataCompatibilityTest {
         if (!release.equals(FIRST_RELEASE)) {
           checkAclsQuotaAndBackup();
         }
+        if (!WITHOUT_SNAPSHOTS.contains(release)) {
+          checkSnapshotsAndAutomaticBackup();
+        }
         curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
         curvefs("umount", work.resolve("fast")).ok();
       } finally {
@@ -113,6 +120,25 @@ class StoredDataCompatibilityTest {
     }
     assertThat(asAdmin("quota", "get", "train", "/tree")).containsPattern("\\b7(\\.0+)? GiB");
     curvefs("restore", ROOT.resolve("cluster.backup"), "--data-dir", work.resolve("restored")).ok();
+  }
+
+  private void checkSnapshotsAndAutomaticBackup() {
+    Path train = work.resolve("train");
+    Shell.bash(train, "sha256sum -c " + ROOT.resolve("snapshots.list"));
+    assertThat(curvefs("snapshot", "list", train.resolve("versioned")).ok().out()).contains("v1");
+    assertThatThrownBy(() -> Files.createFile(train.resolve("versioned.snapshots/v1/new")))
+        .hasMessageContaining("Read-only file system");
+    asAdmin(
+        "recover",
+        "s3://sample",
+        "train",
+        "--dry-run",
+        "--endpoint",
+        "http://127.0.0.1:" + S3_PORT,
+        "--access-key",
+        "sample",
+        "--secret-key",
+        "sample-secret");
   }
 
   private Path mountAndCompare(String name, String... more) throws IOException {
