@@ -15,8 +15,6 @@ public interface CsiMountProcessLauncher {
    */
   void stage(NodeStageVolumeRequest request) throws IOException;
 
-  /**
-   * Unmounts a volume, and returns once all written data is in the store. Thread-safe. Idempotent.
-   */
+  /** Unmounts a volume, and returns once all written data is durable. Thread-safe. Idempotent. */
   void unstage(NodeUnstageVolumeRequest request) throws IOException;
 }

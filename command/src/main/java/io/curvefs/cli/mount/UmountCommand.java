@@ -19,10 +19,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * Unmounts, and waits until all written data is in the object store and the mount process has
- * exited.
- */
+/** Unmounts, and waits until all written data is durable and the mount process has exited. */
 @Command(
     name = "umount",
     description =
