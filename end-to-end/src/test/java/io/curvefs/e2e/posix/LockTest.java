@@ -27,6 +27,8 @@ class LockTest {
   private static final int THREADS = 4;
   private static final Duration SOON = Duration.ofSeconds(60);
 
+  private static final String LOCKED = "OperationalError('database is locked')";
+
   private static final String DEFINITIONS =
       """
       import os, signal, struct, threading
@@ -64,6 +66,17 @@ class LockTest {
               db.execute('insert into t select count(*), zeroblob(1500) from t')
               db.execute('commit')
           db.close()
+      def connect(name, mode='rwc'):
+          import sqlite3
+          global db
+          db = sqlite3.connect(f'file:{name}?mode={mode}', uri=True, timeout=0, isolation_level=None)
+      def sql(statement): return db.execute(statement).fetchone()
+      def add_rows(count):
+          sql('pragma synchronous=off')
+          for _ in range(count): sql('insert into t values (zeroblob(1500))')
+      def create_wal(name):
+          connect(name); sql('pragma journal_mode=wal'); sql('create table t (filling)')
+      def rows(): return sql('select count(*), (select * from pragma_integrity_check) from t')
       def reopen(name, elsewhere, times):
           other = opened(elsewhere)
           for _ in range(times):
@@ -287,6 +300,82 @@ class LockTest {
   }
 
   @Test
+  void a_wal_database_is_locked_for_other_hosts_until_its_last_connection_has_closed() {
+    Python first = program(here, "wal");
+    Python second = program(here, "wal");
+    Python theirs = program(there, "wal");
+    first.run("create_wal(name); add_rows(3)");
+    second.run("connect(name); add_rows(3)");
+
+    assertThat(theirs.ask("connect(name); add_rows(3)")).isEqualTo(LOCKED);
+    first.run("add_rows(3); db.close()");
+    assertThat(theirs.ask("rows()")).isEqualTo(LOCKED);
+    assertThat(there.log()).containsOnlyOnce("process " + theirs.pid() + " gets \"database is");
+    second.run("add_rows(3); db.close()");
+
+    theirs.run("add_rows(3)");
+    assertThat(first.ask("connect(name); rows()")).isEqualTo(LOCKED);
+    theirs.run("sql('pragma journal_mode=delete'); add_rows(3)");
+    assertThat(first.ask("rows()")).isEqualTo("(18, 'ok')");
+  }
+
+  @Test
+  void the_next_host_finds_all_rows_of_a_wal_connection_that_ended_without_a_close() {
+    Python ours = program(journaled, "wal-killed");
+    Python theirs = program(there, "wal-killed");
+    ours.run("create_wal(name); add_rows(5)");
+    assertThat(theirs.ask("connect(name); rows()")).isEqualTo(LOCKED);
+
+    ours.run("close(f)"); // the first step of an exit: the WAL is still open and dirty
+    assertThat(theirs.ask("os.path.getsize(name + '-wal')"))
+        .isEqualTo(ours.ask("os.path.getsize(name + '-wal')"));
+    ours.close();
+
+    assertThat(theirs.ask("rows()")).isEqualTo("(5, 'ok')");
+  }
+
+  @Test
+  void hosts_share_a_wal_database_while_all_of_them_have_it_open_read_only() {
+    Python writer = program(here, "wal-read");
+    List<Python> readers = List.of(program(here, "wal-read"), program(there, "wal-read"));
+    writer.run("create_wal(name); add_rows(2)");
+    readers.forEach(reader -> reader.run("connect(name, 'ro')"));
+    assertThat(readers.get(0).ask("rows()")).isEqualTo("(2, 'ok')");
+    assertThat(readers.get(1).ask("rows()")).isEqualTo(LOCKED);
+    readers.get(0).run("db.close(); connect(name, 'ro')");
+    writer.run("db.close()");
+
+    readers.forEach(reader -> assertThat(reader.ask("rows()")).isEqualTo("(2, 'ok')"));
+    assertThat(writer.ask("connect(name); add_rows(1)")).isEqualTo(LOCKED);
+    readers.get(1).run("db.close()");
+    writer.run("add_rows(1)");
+    assertThat(readers.get(0).ask("rows()")).isEqualTo("(3, 'ok')");
+  }
+
+  @Test
+  void a_wal_database_stays_locked_for_other_hosts_through_a_crash_of_the_worker() {
+    Python ours = program(journaled, "wal-restart");
+    Python theirs = program(there, "wal-restart");
+    ours.run("create_wal(name); add_rows(2); db.close(); connect(name); rows()");
+
+    journaled.killWorker();
+    journaled.awaitServing();
+    ours.run("holder(f, R) and None"); // releases the locks of departed owners
+
+    assertThat(theirs.ask("connect(name); rows()")).isEqualTo(LOCKED);
+    ours.run("add_rows(2); db.close()");
+    assertThat(theirs.ask("rows()")).isEqualTo("(4, 'ok')");
+  }
+
+  @Test
+  void the_byte_ranges_of_sqlite_are_ordinary_ranges_in_other_files() {
+    for (Mount mount : List.of(here, there)) {
+      program(mount, "other-shm")
+          .run("write(f, b'\\2' * 100); lock(f, R, 128, 1); lock(f, R, 0x40000002, 510)");
+    }
+  }
+
+  @Test
   void hosts_with_write_back_lose_no_update_and_one_that_is_shut_down_lets_go() {
     Mount leaving = mountWithJournal();
     changeTogether(journaled, leaving, "back");
@@ -318,6 +407,9 @@ class LockTest {
       sleepers.get(i).run("kept = opened(name + '.kept'); flock(kept, LOCK_EX)");
       sleepers.get(i).run("scratch = opened(name + '.tmp'); os.unlink(name + '.tmp')");
     }
+    program(dying, "dead.db").run("create_wal(name); sql('insert into t values (1)')");
+    Python sleepingConnection = program(there, "slept.db");
+    sleepingConnection.run("create_wal(name); sql('insert into t values (1)')");
     String pids = there.pid() + " " + journaled.pid();
     dying.kill();
     sleepers.forEach(sleeper -> sleeper.run("write(f, b'stale')"));
@@ -325,10 +417,22 @@ class LockTest {
     try {
       program(here, "dead").run("flock(f, LOCK_EX)");
       heirs.forEach(heir -> heir.run("flock(f, LOCK_EX); write(f, b'newer'); flock(f, LOCK_UN)"));
+      for (String database : List.of("dead.db", "slept.db")) {
+        Python heir = program(here, database);
+        heir.run("connect(name); sql('pragma busy_timeout=60000'); add_rows(1)");
+        heir.close();
+      }
     } finally {
       Shell.bash(here.root(), "kill -CONT " + pids);
     }
     Shell.run("umount", "-l", dying.root()).ok();
+
+    sleepingConnection.run("db.close()"); // must not checkpoint from its outdated WAL index
+    for (String database : List.of("dead.db", "slept.db")) {
+      Python reader = program(there, database);
+      reader.run("connect(name)");
+      assertThat(reader.ask("rows()")).as(database).isEqualTo("(2, 'ok')");
+    }
 
     for (int i = 0; i < sleeping.size(); i++) {
       Python sleeper = sleepers.get(i);

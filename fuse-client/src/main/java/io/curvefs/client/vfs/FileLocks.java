@@ -54,6 +54,7 @@ public final class FileLocks implements AutoCloseable {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final KernelCacheTracker seen;
+  private final SqliteWalGuard walGuard;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final LockWaitQueue waits = new LockWaitQueue(this);
   private final LockReplyGate replies = new LockReplyGate();
@@ -72,12 +73,14 @@ public final class FileLocks implements AutoCloseable {
     this.namespace = namespace;
     this.files = files;
     this.seen = seen;
+    this.walGuard = new SqliteWalGuard(files, seen);
     for (LockClient.LockedFile inherited : namespace.locks().takeInherited()) {
-      locked.put(inherited.saved().inode(), new HostFileLocks(inherited, namespace, files));
+      locked.put(
+          inherited.saved().inode(), new HostFileLocks(inherited, namespace, files, walGuard));
     }
     locked.forEach(
         (inode, file) -> {
-          if (file.hasDepartedOwners()) {
+          if (file.hasLocksToRelease()) {
             waits.retryLater(() -> releaseClosedOrRetry(inode));
           }
         });
@@ -235,7 +238,7 @@ public final class FileLocks implements AutoCloseable {
   /** Releases a handle's locks when its last descriptor is closed. */
   void released(InodeId inode, long handle) {
     HostFileLocks file = locked.get(inode);
-    if (file != null && file.released(handle)) {
+    if (file != null && (file.released(handle) || file.hasLocksToRelease())) {
       releaseClosedOrRetry(inode);
     }
   }
@@ -272,7 +275,8 @@ public final class FileLocks implements AutoCloseable {
         locked.compute(
             inode,
             (id, known) -> {
-              HostFileLocks used = known != null ? known : new HostFileLocks(id, namespace, files);
+              HostFileLocks used =
+                  known != null ? known : new HostFileLocks(id, namespace, files, walGuard);
               used.users++;
               return used;
             });

@@ -38,6 +38,7 @@ final class HostFileLocks {
   private final InodeId inode;
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final SqliteWalGuard walGuard;
 
   /**
    * Includes lost locks until their owners release them. The session of each is {@link
@@ -61,33 +62,41 @@ final class HostFileLocks {
   /** Number of threads using this object; guarded by the map that contains it. */
   int users;
 
-  HostFileLocks(InodeId inode, NamespaceClient namespace, OpenFiles files) {
-    this(new FileLockRecord(namespace.state(), inode), namespace, files);
+  HostFileLocks(
+      InodeId inode, NamespaceClient namespace, OpenFiles files, SqliteWalGuard walGuard) {
+    this(new FileLockRecord(namespace.state(), inode), namespace, files, walGuard);
   }
 
-  private HostFileLocks(FileLockRecord saved, NamespaceClient namespace, OpenFiles files) {
+  private HostFileLocks(
+      FileLockRecord saved, NamespaceClient namespace, OpenFiles files, SqliteWalGuard walGuard) {
     this.inode = saved.inode();
     this.saved = saved;
     this.namespace = namespace;
     this.files = files;
+    this.walGuard = walGuard;
   }
 
   /** Continues with an earlier worker's locks. An owner whose handle is gone has departed. */
-  HostFileLocks(LockClient.LockedFile inherited, NamespaceClient namespace, OpenFiles files) {
-    this(inherited.saved(), namespace, files);
+  HostFileLocks(
+      LockClient.LockedFile inherited,
+      NamespaceClient namespace,
+      OpenFiles files,
+      SqliteWalGuard walGuard) {
+    this(inherited.saved(), namespace, files, walGuard);
     claims.addAll(inherited.claims());
     held = saved.locks();
     for (HandleLock each : saved.held()) {
       if (files.contains(each.handle())) {
         handles.put(LockOwner.of(each.lock()), each.handle());
-      } else {
+      } else if (!SqliteWalGuard.OWNER.owns(each.lock())) {
         departedOwners.add(LockOwner.of(each.lock()));
       }
     }
   }
 
-  boolean hasDepartedOwners() {
-    return !departedOwners.isEmpty();
+  /** Whether {@link #releaseDepartedOwners} has work to do. */
+  boolean hasLocksToRelease() {
+    return !departedOwners.isEmpty() || SqliteWalGuard.isUnused(held);
   }
 
   /**
@@ -134,7 +143,12 @@ final class HostFileLocks {
     handles.put(owner, handle);
     try {
       releaseDepartedOwners();
-      return change(owner, change, contention);
+      Attributes now = change(owner, change, contention);
+      if (now != null) {
+        now = guardWalConnection(handle, change, now);
+      }
+      releaseUnusedGuard();
+      return now;
     } finally {
       if (anyLockOf(owner) == null) {
         handles.remove(owner);
@@ -165,6 +179,51 @@ final class HostFileLocks {
         send(owner.unlock(), own, LockContention.IMMEDIATE);
       }
       throw e;
+    }
+  }
+
+  /**
+   * Acquires the {@link SqliteWalGuard guard lock} if a lock that has just been granted needs it.
+   * On failure that lock is released again.
+   *
+   * @return the latest attributes: another mount may write until the guard lock is acquired
+   */
+  @GuardedBy("this")
+  private @Nullable Attributes guardWalConnection(long handle, FileLock granted, Attributes now)
+      throws IOException {
+    try {
+      if (!walGuard.isWalConnection(handle, granted, now)) {
+        return now;
+      }
+      // Sent for every connection, because a recorded guard lock may be lost or in doubt.
+      return send(
+          walGuard.guardLock(handle, held),
+          anyLockOf(SqliteWalGuard.OWNER),
+          LockContention.IMMEDIATE);
+    } catch (IOException e) {
+      if (e instanceof ErrorCodeException why && why.errorCode() == ErrorCode.EAGAIN) {
+        walGuard.logDenial(inode, granted.getPid());
+      }
+      FileLock unlock = granted.toBuilder().setType(FileLock.Type.NONE).build();
+      send(unlock, anyLockOf(LockOwner.of(granted)), LockContention.IMMEDIATE);
+      throw e;
+    }
+  }
+
+  @GuardedBy("this")
+  private void releaseUnusedGuard() throws IOException {
+    if (SqliteWalGuard.isUnused(held)) {
+      releaseAllOf(SqliteWalGuard.OWNER);
+    }
+  }
+
+  @GuardedBy("this")
+  private void releaseAllOf(LockOwner owner) throws IOException {
+    FileLock own = anyLockOf(owner);
+    if (own != null && !namespace.locks().holds(claimOf(own))) {
+      discardLostLocks(owner);
+    } else if (own != null) {
+      send(owner.unlock(), own, LockContention.IMMEDIATE);
     }
   }
 
@@ -363,14 +422,15 @@ final class HostFileLocks {
   synchronized void releaseDepartedOwners() throws IOException {
     try {
       for (LockOwner owner : List.copyOf(departedOwners)) {
-        FileLock own = anyLockOf(owner);
-        if (own != null && !namespace.locks().holds(claimOf(own))) {
-          discardLostLocks(owner);
-        } else if (own != null) {
-          send(owner.unlock(), own, LockContention.IMMEDIATE);
+        if (!owner.isFlock() && SqliteWalGuard.isHeld(held)) {
+          // A process that exits with an open connection closes the database before its WAL, whose
+          // inode is not known here. The next mount must find the WAL complete.
+          files.drainAll();
         }
+        releaseAllOf(owner);
         departedOwners.remove(owner);
       }
+      releaseUnusedGuard();
     } finally {
       save(null);
     }

@@ -164,6 +164,11 @@ final class OpenFiles {
       }
     }
 
+    /** Whether a program has opened the handle for writing. */
+    boolean isWritable() {
+      return saved != null && saved.isWritable();
+    }
+
     /** Returns true exactly once, for the first read. */
     boolean markFirstRead() {
       return !read.get() && read.compareAndSet(false, true);
