@@ -137,6 +137,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                         (told, untold) ->
                             pollLater(group, NO_RECALL, untold == null ? 0 : FAILED_PAUSE_MILLIS));
               } else {
+                reporter.onRecall(reply);
                 reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);

@@ -245,6 +245,11 @@ final class OpenFileReporter {
     return request;
   }
 
+  /** Tells the tracker of pinned names which of a response's recalls are for removals. */
+  void onRecall(KeepOpenReply recall) {
+    recall.getLosingNameList().forEach(inode -> kernelNames.onRemoteRemoval(new InodeId(inode)));
+  }
+
   /** Returns an empty report request. */
   private KeepOpenRequest.Builder request(SessionKeeper.ClientSession session, RaftGroupId group) {
     return KeepOpenRequest.newBuilder()

@@ -18,6 +18,7 @@ import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -167,6 +168,48 @@ class PinnedNamesTest {
     assertThat(refusal(() -> reader.vfs.paths().lookup(ROOT, name("renamed"))))
         .isEqualTo(ErrorCode.ENOENT);
     assertThat(cluster.nameWaits()).isPositive();
+  }
+
+  /** Looks a file up in a directory that counts as unchanged, and returns whether it is pinned. */
+  private static boolean pins(LocalMount mount, InodeId directory) throws IOException {
+    Timestamp later =
+        Timestamp.newBuilder()
+            .setSeconds(mount.vfs.attributes().get(directory).ctimeSeconds() + 60)
+            .build();
+    Attributes file = mount.vfs.paths().lookup(directory, name("data"));
+    NameResolver.EntryTimeouts timeouts =
+        mount.vfs.paths().entryTimeouts(directory.value(), later, false);
+    return !timeouts.grant(name("data"), file).isZero();
+  }
+
+  @Test
+  void removing_a_tree_that_two_mounts_scan_waits_once() throws Exception {
+    List<InodeId> shards = new ArrayList<>();
+    for (int shard = 0; shard < 4; shard++) {
+      shards.add(make(ROOT, "shard" + shard, FileType.DIRECTORY).id());
+      make(shards.get(shard), "data", FileType.REGULAR);
+    }
+    InodeId kept = make(ROOT, "kept", FileType.DIRECTORY).id();
+    InodeId changed = make(kept, "data", FileType.REGULAR).id();
+    try (LocalMount second = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory())) {
+      WritebackFixture.awaitThat("a pinned name", () -> pins(reader, kept));
+      writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(changed.value()).setMode(0));
+      assertThat(reader.namespace.pinName(ROOT, name("kept"), kept, () -> {}))
+          .as("pinning after a change that removes no name")
+          .isTrue();
+      for (InodeId shard : shards) {
+        WritebackFixture.awaitThat(
+            "pinned names", () -> pins(reader, shard) && pins(second, shard));
+      }
+
+      double before = cluster.nameWaits();
+      for (InodeId shard : shards) {
+        pins(reader, shard);
+        pins(second, shard);
+        writer.vfs.entries().unlink(shard, name("data"));
+      }
+      assertThat(cluster.nameWaits() - before).isLessThanOrEqualTo(1);
+    }
   }
 
   @Test

@@ -210,7 +210,7 @@ public final class MetadataRaftGroup {
     if (!isStalled(leader, fileSystem, effects)) {
       return CompletableFuture.completedFuture(null);
     }
-    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), null);
+    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), effects, null);
     return change.recalled().thenRun(change::end);
   }
 
@@ -238,7 +238,7 @@ public final class MetadataRaftGroup {
       Deadline deadline) {
     List<Effect> effects = mutation.getEffectsList();
     InodeChange change =
-        begin(leader, mutation.getFileSystem(), ChangedInodes.withNew(effects), session);
+        begin(leader, mutation.getFileSystem(), ChangedInodes.withNew(effects), effects, session);
     if (ChangedInodes.createDirectoryOrSymlink(effects)) {
       change.skipCooldownIfUncontended(ChangedInodes.of(effects));
     }
@@ -344,7 +344,7 @@ public final class MetadataRaftGroup {
   private static InodeChange beginTransactionPart(
       LeaderState leader, int fileSystem, List<Effect> effects, @Nullable SessionId session) {
     Collection<InodeId> inodes = ChangedInodes.of(effects);
-    InodeChange change = begin(leader, fileSystem, inodes, session);
+    InodeChange change = begin(leader, fileSystem, inodes, effects, session);
     if (ChangedInodes.onlyInsert(effects)) {
       change.skipCooldown(inodes); // after a mkdir, paths through the parent are about to be used
     }
@@ -352,8 +352,19 @@ public final class MetadataRaftGroup {
   }
 
   private static InodeChange begin(
-      LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
+      LeaderState leader,
+      int fileSystem,
+      Collection<InodeId> inodes,
+      List<Effect> effects,
+      @Nullable SessionId session) {
+    List<InodeId> losingName = ChangedInodes.losingName(effects);
+    leader.kernelNames().beginRemoval(fileSystem, losingName);
     InodeChange change = leader.leases().begin(fileSystem, inodes, session);
+    if (!losingName.isEmpty()) {
+      change
+          .recalled()
+          .whenComplete((done, failure) -> leader.kernelNames().endRemoval(fileSystem, losingName));
+    }
     change.scheduleExpiry(
         (nanos, task) ->
             CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS).execute(task));
@@ -426,7 +437,7 @@ public final class MetadataRaftGroup {
       return proposeAfterRecall(
               leader,
               entry.getMutation(),
-              begin(leader, fileSystem, changed, null),
+              begin(leader, fileSystem, changed, entry.getMutation().getEffectsList(), null),
               0,
               () -> put(leader, entry))
           .thenApply(ChangeResult::outcome);

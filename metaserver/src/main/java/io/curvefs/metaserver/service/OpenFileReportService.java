@@ -61,7 +61,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               KeepOpenReply.Builder reply =
                   KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendWhole(!known);
               return known && request.getWaitMillis() > 0 && placement.haveLeases()
-                  ? lease(group, leadership, session, request.getWaitMillis(), reply)
+                  ? lease(group, leadership, session, request, reply)
                   : CompletableFuture.completedFuture(reply.build());
             });
   }
@@ -93,7 +93,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
       MetadataRaftGroup group,
       LeaderState leadership,
       SessionId session,
-      int waitMillis,
+      KeepOpenRequest request,
       KeepOpenReply.Builder reply) {
     InodeLeaseTable leases = leadership.leases();
     InodeLeaseTable.LeaseRenewal renewal = leases.renew(session);
@@ -107,7 +107,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 .awaitRecall(session)
                 .completeOnTimeout(
                     null,
-                    Math.min(waitMillis, leases.periods().pollMillisMax()),
+                    Math.min(request.getWaitMillis(), leases.periods().pollMillisMax()),
                     TimeUnit.MILLISECONDS);
     return wait.thenCompose(
             waited ->
@@ -121,7 +121,13 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 return CompletableFuture.failedFuture(new NotLeaderException(null));
               }
               InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(session);
-              forget.inodes().forEach(inode -> reply.addForget(inode.value()));
+              int fileSystem = request.getTarget().getFileSystem();
+              for (InodeId inode : forget.inodes()) {
+                reply.addForget(inode.value());
+                if (leadership.kernelNames().isLosingName(new FileKey(fileSystem, inode))) {
+                  reply.addLosingName(inode.value());
+                }
+              }
               return CompletableFuture.completedFuture(
                   reply.setForgetNumber(forget.number()).build());
             });

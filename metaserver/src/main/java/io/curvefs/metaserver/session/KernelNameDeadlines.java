@@ -9,6 +9,8 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +34,9 @@ public final class KernelNameDeadlines {
   /** For the names that were cached under the leases of earlier leaders. */
   @GuardedBy("this")
   private final Deadlines anyInode;
+
+  /** The inodes whose leases are being recalled because they are about to lose a name. */
+  private final Set<FileKey> losingName = ConcurrentHashMap.newKeySet();
 
   /** The latest deadline, and the latest one of all sessions but the one that reported it. */
   private static final class Deadlines {
@@ -62,6 +67,21 @@ public final class KernelNameDeadlines {
   public KernelNameDeadlines(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     this.anyInode = new Deadlines(nanoTime.getAsLong());
+  }
+
+  /** Call it before the leases of inodes are recalled for a change that removes their names. */
+  public void beginRemoval(int fileSystem, Collection<InodeId> inodes) {
+    inodes.forEach(inode -> losingName.add(new FileKey(fileSystem, inode)));
+  }
+
+  /** Call it when that recall has ended. */
+  public void endRemoval(int fileSystem, Collection<InodeId> inodes) {
+    inodes.forEach(inode -> losingName.remove(new FileKey(fileSystem, inode)));
+  }
+
+  /** A hint that lets mounts stop pinning names. Consistency does not depend on it. */
+  public boolean isLosingName(FileKey inode) {
+    return losingName.contains(inode);
   }
 
   /** Records a session's report. Call it before the recall counts as acknowledged. */

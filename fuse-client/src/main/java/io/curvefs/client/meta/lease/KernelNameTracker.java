@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.function.LongSupplier;
 
 /**
@@ -25,11 +26,19 @@ public final class KernelNameTracker {
   /** See {@link #pause}. */
   private static final long PAUSE_NANOS = 10 * LIFETIME_NANOS;
 
+  private static final int CANDIDATES = 1 << 15;
+
   private final LongSupplier nanoTime;
   private final int generationSizeMax;
 
   /** The deadline of the names that an earlier worker gave to the kernel. */
   private final long inherited;
+
+  /**
+   * The inodes that were last passed to {@link #add}, also during a pause. Each replaces the
+   * previous one with the same hash.
+   */
+  private final AtomicLongArray candidates = new AtomicLongArray(CANDIDATES);
 
   private volatile Generation generation;
   private volatile long pausedUntil;
@@ -61,6 +70,9 @@ public final class KernelNameTracker {
    * @return false if the tracker is full or paused; the kernel must then not cache the name
    */
   public boolean add(InodeId inode) {
+    if (!isCandidate(inode)) {
+      candidates.set(slotOf(inode), inode.value());
+    }
     long now = nanoTime.getAsLong();
     Generation latest = now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
     if (pausedUntil - now > 0 || latest.current.size() >= generationSizeMax) {
@@ -79,6 +91,25 @@ public final class KernelNameTracker {
     if (durationNanos > TIMEOUT_MAX.toNanos()) {
       pause();
     }
+  }
+
+  /**
+   * Pauses pinning if another host is removing or renaming a name that this mount has pinned or
+   * tried to pin. All mounts that scan a tree thus pause at its first removal, whether or not they
+   * delay that one, and each further removal extends the pause.
+   */
+  public void onRemoteRemoval(InodeId inode) {
+    if (isCandidate(inode) || millisLeft(inode) > 0) {
+      pause();
+    }
+  }
+
+  private boolean isCandidate(InodeId inode) {
+    return candidates.get(slotOf(inode)) == inode.value();
+  }
+
+  private static int slotOf(InodeId inode) {
+    return inode.hashCode() & (CANDIDATES - 1);
   }
 
   /** Pins no names for a while, so that the removals which follow need not wait. */

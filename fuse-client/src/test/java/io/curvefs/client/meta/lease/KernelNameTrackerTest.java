@@ -42,6 +42,21 @@ class KernelNameTrackerTest {
   }
 
   @Test
+  void another_hosts_removals_pause_pinning_for_as_long_as_they_hit_scanned_names() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
+    tracker.onRemoteRemoval(new InodeId(100));
+    assertThat(tracker.add(new InodeId(1))).isTrue();
+    for (int inode = 1; inode < 10; inode++) {
+      now.addAndGet(4 * KernelNameTracker.LIFETIME_NANOS);
+      tracker.onRemoteRemoval(new InodeId(inode));
+      now.addAndGet(4 * KernelNameTracker.LIFETIME_NANOS);
+      assertThat(tracker.add(new InodeId(inode + 1))).isFalse();
+    }
+    now.addAndGet(6 * KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(1))).isTrue();
+  }
+
+  @Test
   void a_full_tracker_refuses_names_until_earlier_ones_expire() {
     KernelNameTracker tracker = new KernelNameTracker(now::get, 2, false);
     assertThat(tracker.add(new InodeId(1))).isTrue();
