@@ -3,6 +3,8 @@ package io.curvefs.slice;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SourceLocation;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
@@ -29,12 +31,74 @@ public final class ImportSources {
   private ImportSources() {}
 
   /**
-   * Returns the id of a source, a positive hash of its location. A source that is removed and
-   * registered again, or loaded from a dump, therefore still matches the extents that refer to it.
+   * Returns the default id of a source, a positive hash of its location. A source that is removed
+   * and registered again therefore still matches the extents that refer to it.
    */
   public static int id(String endpoint, String bucket, String prefix) {
     long hash = IdentityHash.of(normalizeEndpoint(endpoint), bucket, prefix);
     return Math.max(1, (int) (hash >>> (Integer.SIZE + 1)));
+  }
+
+  /**
+   * Returns the id under which a source is registered: that of the source at its location, or else
+   * its default id. A source that has moved away keeps its id, so the next one is used then.
+   */
+  public static int idIn(FileSystem fileSystem, ImportSource source) {
+    List<ImportSource> registered = atLocationOf(fileSystem, source);
+    if (!registered.isEmpty()) {
+      return registered.get(0).getId();
+    }
+    int id = defaultId(source);
+    while (find(fileSystem, id).filter(ImportSources::needsStoredId).isPresent()) {
+      id = id % Integer.MAX_VALUE + 1;
+    }
+    return id;
+  }
+
+  private static int defaultId(ImportSource source) {
+    return id(source.getStore().getEndpoint(), source.getStore().getBucket(), source.getPrefix());
+  }
+
+  /** Whether a move has affected the source, so that its location does not identify it. */
+  public static boolean needsStoredId(ImportSource source) {
+    return source.getFormerLocationsCount() > 0 || source.getId() != defaultId(source);
+  }
+
+  /** Returns the sources with this location. There are several if one has moved to another. */
+  public static List<ImportSource> atLocationOf(FileSystem fileSystem, ImportSource source) {
+    return fileSystem.getSourcesList().stream()
+        .filter(one -> haveSameLocation(one, source))
+        .toList();
+  }
+
+  /**
+   * Returns the source as it would be at each location from which its objects have moved. Import
+   * records are hashes of the location at the time of the import, which may have used any
+   * overlapping source.
+   */
+  public static List<ImportSource> beforeMoves(FileSystem fileSystem, ImportSource source) {
+    ObjectStoreConfig store = source.getStore();
+    return overlapping(fileSystem, store.getEndpoint(), store.getBucket(), source.getPrefix())
+        .stream()
+        .flatMap(one -> one.getFormerLocationsList().stream())
+        .distinct()
+        .map(former -> at(source, former))
+        .toList();
+  }
+
+  /** Returns the source with another endpoint and bucket. */
+  public static ImportSource at(ImportSource source, SourceLocation location) {
+    ImportSource.Builder moved = source.toBuilder();
+    moved.getStoreBuilder().setEndpoint(location.getEndpoint()).setBucket(location.getBucket());
+    return moved.build();
+  }
+
+  /** Returns the source's bucket, and its endpoint in the normalized spelling. */
+  public static SourceLocation location(ImportSource source) {
+    return SourceLocation.newBuilder()
+        .setEndpoint(normalizeEndpoint(source.getStore().getEndpoint()))
+        .setBucket(source.getStore().getBucket())
+        .build();
   }
 
   /**

@@ -23,6 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The part of the output of {@code fsck} that concerns imported files.
@@ -41,15 +42,19 @@ record SourceObjectCheckReport(
       if (source == null
           || problem == SourceProblem.ARCHIVED
           || file.inode().getExtras().getImported().getModified()
-          || !ImportedFiles.isImportOf(
-              file.inode(),
-              source.getStore().getBucket(),
-              ImportSources.fullKey(source, object.object()))) {
+          || !isImportOfObject(source)) {
         return Optional.empty();
       }
       return file.paths().stream()
           .flatMap(path -> refreshCommand(source, path).stream())
           .findFirst();
+    }
+
+    private boolean isImportOfObject(ImportSource source) {
+      String key = ImportSources.fullKey(source, object.object());
+      return Stream.concat(
+              Stream.of(ImportSources.location(source)), source.getFormerLocationsList().stream())
+          .anyMatch(location -> ImportedFiles.isImportOf(file.inode(), location.getBucket(), key));
     }
 
     /** Names the highest directory below which the path and the key agree. */

@@ -5,6 +5,7 @@ import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ImportSources;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -31,8 +32,8 @@ public record DumpHeader(
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {
-  /** The latest version of the dump format, which adds the options of sources. */
-  static final int VERSION_MAX = 4;
+  /** The latest version of the dump format, which adds sources that have moved. */
+  static final int VERSION_MAX = 5;
 
   public DumpHeader {
     sources = List.copyOf(sources);
@@ -71,8 +72,11 @@ public record DumpHeader(
 
   /** Returns the earliest version that can hold the dump, so that older releases can load it. */
   int version() {
-    if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
+    if (sources.stream().map(DumpedSource::toSource).anyMatch(ImportSources::needsStoredId)) {
       return VERSION_MAX;
+    }
+    if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
+      return 4;
     }
     if (bucket != null && bucket.hasOptions()) {
       return 3;

@@ -12,8 +12,10 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SnapshotMark;
+import io.curvefs.proto.SourceLocation;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportSources;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
@@ -102,17 +104,29 @@ final class DumpLineParser {
   private DumpedSource source() {
     DumpedSource source =
         new DumpedSource(
+            (int) number("id", Integer.MAX_VALUE),
             bucket(),
             text("prefix"),
             Arrays.stream(DumpedSource.CredentialKind.values())
                 .filter(kind -> kind.text().equals(text("credentials")))
                 .findAny()
                 .orElseThrow(() -> invalidValue("credentials")),
-            textOrEmpty("profile"));
-    if (source.id() != number("id", Integer.MAX_VALUE)) {
+            textOrEmpty("profile"),
+            json.path("former_locations")
+                .valueStream()
+                .map(each -> new DumpLineParser(each).location())
+                .toList());
+    if (!json.has("former_locations") && ImportSources.needsStoredId(source.toSource())) {
       throw new IllegalArgumentException("a source's id does not match its location");
     }
     return source;
+  }
+
+  private SourceLocation location() {
+    return SourceLocation.newBuilder()
+        .setBucket(text("bucket"))
+        .setEndpoint(text("endpoint"))
+        .build();
   }
 
   DumpTotals totals() {

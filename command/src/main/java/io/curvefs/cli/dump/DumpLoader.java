@@ -1,6 +1,8 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.cli.fs.SourceMovePlan;
+import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.source.SourceRegistryClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
@@ -18,12 +20,15 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.HoldChange;
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -173,7 +178,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
         requireSnapshotSupport(made);
       }
       for (DumpedSource source : dump.header().sources()) {
-        SourceRegistryClient.put(client, name, source.toSource());
+        SourceRegistryClient.restore(client, name, source.toSource());
       }
       try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().lines())) {
         DumpTreeImporter.load(dump, meta, lines -> bar.show(lines, "lines"));
@@ -187,6 +192,60 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
               .formatted(e.getMessage(), name, name),
           e);
     }
+  }
+
+  /**
+   * Moves the sources at the dump's endpoint to that of the loaded file system, if their objects
+   * are there. A failure is a warning, because the file system is complete.
+   *
+   * @param takenBack the dumped file system itself, which still has the keys of its sources
+   * @return the sources whose keys must be given again
+   */
+  List<DumpedSource> moveSources(
+      DumpHeader header, ObjectStoreConfig store, @Nullable FileSystem takenBack, boolean quiet) {
+    DumpHeader.DumpedBucket dumped = Objects.requireNonNull(header.bucket());
+    ObjectStoreConfig from =
+        ObjectStoreConfig.newBuilder()
+            .setBucket(dumped.name())
+            .setEndpoint(dumped.endpoint())
+            .setRegion(dumped.region())
+            .build();
+    List<DumpedSource> withoutKeys =
+        new ArrayList<>(takenBack == null ? header.sourcesWithoutKeys(store) : List.of());
+    List<ImportSource> checkable =
+        takenBack != null
+            ? takenBack.getSourcesList()
+            : header.sources().stream()
+                .filter(source -> source.credentials() != DumpedSource.CredentialKind.KEYS)
+                .map(DumpedSource::toSource)
+                .map(DumpLoader::anonymousIfInherited)
+                .toList();
+    try {
+      SourceMovePlan plan = SourceMovePlan.of(client, name, checkable, from, store);
+      if (!plan.moves().isEmpty()) {
+        SourceRegistryClient.move(client, name, plan.moves());
+      }
+      plan.moves().forEach(moved -> withoutKeys.removeIf(one -> one.id() == moved.getId()));
+      plan.print(quiet);
+    } catch (IOException e) {
+      System.err.printf(
+          "curvefs: warning: the import sources were not moved to the new endpoint: %s; see 'curvefs source list %s' and 'curvefs source set --new-endpoint'%n",
+          e.getMessage(), name);
+    }
+    for (DumpedSource source : withoutKeys) {
+      if (source.credentials() == DumpedSource.CredentialKind.KEYS
+          && SourceMovePlan.isAffected(source.toSource(), from, store)) {
+        System.err.printf(
+            "curvefs: warning: a source stays at the old endpoint, because it cannot be checked without its keys. To move it, run:%n  %s --access-key KEY%n",
+            SourceCommandLines.move(name, source.toSource(), store.getEndpoint()));
+      }
+    }
+    return withoutKeys;
+  }
+
+  /** A dump lacks the inherited keys, and no other credentials are meant for the old endpoint. */
+  private static ImportSource anonymousIfInherited(ImportSource source) {
+    return source.getInheritsKeys() ? source.toBuilder().setAnonymous(true).build() : source;
   }
 
   /** Raises the format version to 7, as any change of holds does. There is no hold 0 to cancel. */

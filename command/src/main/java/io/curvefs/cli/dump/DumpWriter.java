@@ -11,6 +11,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
+import io.curvefs.proto.SourceLocation;
+import io.curvefs.slice.ImportSources;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -85,7 +87,16 @@ public final class DumpWriter {
     if (!source.profile().isEmpty()) {
       json.text("profile", source.profile());
     }
+    if (ImportSources.needsStoredId(source.toSource())) {
+      json.raw("former_locations", array(source.formerLocations(), DumpWriter::location));
+    }
     return json.text("prefix", source.prefix()).text("credentials", source.credentials().text());
+  }
+
+  private static JsonLineBuilder location(SourceLocation location) {
+    return new JsonLineBuilder()
+        .text("bucket", location.getBucket())
+        .text("endpoint", location.getEndpoint());
   }
 
   public void add(DumpEntry entry) throws IOException {

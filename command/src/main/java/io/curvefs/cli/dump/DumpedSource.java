@@ -3,16 +3,40 @@ package io.curvefs.cli.dump;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SourceLocation;
 import io.curvefs.slice.ImportSources;
+import java.util.List;
 import java.util.Locale;
 
 /**
  * An import source in a dump. It never includes access keys.
  *
+ * @param id the number by which extents refer to the source, in any file system
  * @param profile the AWS profile that replaces anonymous access; empty if there is none
  */
 public record DumpedSource(
-    DumpHeader.DumpedBucket bucket, String prefix, CredentialKind credentials, String profile) {
+    int id,
+    DumpHeader.DumpedBucket bucket,
+    String prefix,
+    CredentialKind credentials,
+    String profile,
+    List<SourceLocation> formerLocations) {
+  public DumpedSource {
+    formerLocations = List.copyOf(formerLocations);
+  }
+
+  /** Creates a source that has never moved. */
+  public DumpedSource(
+      DumpHeader.DumpedBucket bucket, String prefix, CredentialKind credentials, String profile) {
+    this(
+        ImportSources.id(bucket.endpoint(), bucket.name(), prefix),
+        bucket,
+        prefix,
+        credentials,
+        profile,
+        List.of());
+  }
+
   /** How the source was accessed. */
   public enum CredentialKind {
     /** Keys stored in the metaservers, which must be given again after a load. */
@@ -31,6 +55,7 @@ public record DumpedSource(
   static DumpedSource of(ImportSource source) {
     ObjectStoreConfig store = source.getStore();
     return new DumpedSource(
+        source.getId(),
         new DumpHeader.DumpedBucket(
             store.getBucket(),
             store.getEndpoint(),
@@ -39,7 +64,8 @@ public record DumpedSource(
             store.getOptions()),
         source.getPrefix(),
         credentials(source),
-        source.getProfile());
+        source.getProfile(),
+        source.getFormerLocationsList());
   }
 
   private static CredentialKind credentials(ImportSource source) {
@@ -61,11 +87,6 @@ public record DumpedSource(
     };
   }
 
-  /** Returns the id by which extents refer to the source, in any file system. */
-  int id() {
-    return ImportSources.id(bucket.endpoint(), bucket.name(), prefix);
-  }
-
   String url() {
     return ImportSources.url(toSource());
   }
@@ -73,7 +94,8 @@ public record DumpedSource(
   /** Returns the source to register, without keys. */
   ImportSource toSource() {
     return ImportSource.newBuilder()
-        .setId(id())
+        .setId(id)
+        .addAllFormerLocations(formerLocations)
         .setStore(
             S3RequestOptions.withOptions(
                 ObjectStoreConfig.newBuilder()

@@ -127,6 +127,8 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
         }
         List<String> incompleteFiles =
             DumpLoader.findIncompleteFiles(dump, objects, store, allowMissing);
+        List<DumpedSource> withoutKeys =
+            same != null ? List.of() : header.sourcesWithoutKeys(store);
         if (!dryRun) {
           ObjectStoreConfig probed = UploadChecksumDetector.probedConfig(store, header.uuid());
           if (left != null && same == null) {
@@ -139,8 +141,10 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
               whole, notes, new BucketOwnership(objects, header.uuid(), cluster.getClusterUuid()));
           new ObjectOwnershipClient(client, name)
               .takeOwnership(whole.bucket(), whole.fileSystem(), probed);
+          withoutKeys =
+              loader.moveSources(header, probed, same == null ? null : same.fileSystem(), json);
         }
-        printReport(dump, store, incompleteFiles, same != null);
+        printReport(dump, withoutKeys, incompleteFiles, same != null);
       }
       return 0;
     }
@@ -226,13 +230,11 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
   }
 
   private void printReport(
-      DumpFile dump, ObjectStoreConfig store, List<String> incompleteFiles, boolean isTakenBack) {
-    LoadReport report =
-        new LoadReport(
-            name,
-            dump,
-            incompleteFiles,
-            isTakenBack ? List.of() : dump.header().sourcesWithoutKeys(store));
+      DumpFile dump,
+      List<DumpedSource> withoutKeys,
+      List<String> incompleteFiles,
+      boolean isTakenBack) {
+    LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
     if (json) {
       JsonOutput.print(
           report

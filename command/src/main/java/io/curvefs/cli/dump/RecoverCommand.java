@@ -189,7 +189,11 @@ public final class RecoverCommand extends MetaServerRequestCommand {
                     Files.createDirectory(scratch.resolve("rows")))) {
           if (dryRun) {
             DownloadedBackup backup = download(store, rows, scratch);
-            printReport(backup, findIncompleteFiles(backup, store), false);
+            printReport(
+                backup,
+                findIncompleteFiles(backup, store),
+                backup.dump().header().sourcesWithoutKeys(config),
+                false);
           } else {
             recover(store, rows, scratch);
           }
@@ -232,7 +236,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         ownership.renew();
         new ObjectOwnershipClient(client, name)
             .takeOwnership(loaded.bucket(), loaded.fileSystem(), config);
-        printReport(backup, incompleteFiles, backUp(client));
+        List<DumpedSource> withoutKeys =
+            loader.moveSources(backup.dump().header(), config, null, json);
+        printReport(backup, incompleteFiles, withoutKeys, backUp(client));
       }
     }
 
@@ -266,10 +272,12 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     }
 
     private void printReport(
-        DownloadedBackup backup, List<String> incompleteFiles, boolean isBackedUp) {
+        DownloadedBackup backup,
+        List<String> incompleteFiles,
+        List<DumpedSource> withoutKeys,
+        boolean isBackedUp) {
       DumpFile dump = backup.dump();
-      LoadReport report =
-          new LoadReport(name, dump, incompleteFiles, dump.header().sourcesWithoutKeys(config));
+      LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
       long trashed = backup.rows().trashedInodes();
       FileSystem settings = backup.settings();
       if (json) {

@@ -13,6 +13,7 @@ final class BucketUpdateOptions {
       description = {
         "New endpoint for the same objects; if empty, the AWS endpoint of the region."
             + " The file system's marker object and a sample of its objects must exist there."
+            + " Import sources at the old endpoint follow if their objects are there too."
       })
   private @Nullable String endpoint;
 

@@ -130,6 +130,10 @@ final class FsSetCommand extends FileSystemArgumentCommand {
           request.setVirtualHost(now.getVirtualHost()); // otherwise it would be detected again
         }
       }
+      SourceMovePlan sources = request.hasEndpoint() ? planSourceMoves(client, request) : null;
+      if (sources != null) {
+        request.addAllMovedSources(sources.moves());
+      }
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
@@ -154,7 +158,27 @@ final class FsSetCommand extends FileSystemArgumentCommand {
               + FileSystemStatusReport.bucket(
                   client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem())
               + "; mounts and metaservers switch within seconds");
+      if (sources != null) {
+        sources.print(false);
+      }
     }
+  }
+
+  private SourceMovePlan planSourceMoves(AdminClient client, SetBucketRequest.Builder request)
+      throws IOException {
+    FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+    ObjectStoreConfig from = fileSystem.getObjectStore();
+    ObjectStoreConfig.Builder to = from.toBuilder().setEndpoint(request.getEndpoint());
+    if (request.hasBucket()) {
+      to.setBucket(request.getBucket());
+    }
+    if (request.hasRegion()) {
+      to.setRegion(request.getRegion());
+    }
+    if (request.hasAccessKey()) {
+      to.setAccessKey(request.getAccessKey()).setSecretKey(request.getSecretKey());
+    }
+    return SourceMovePlan.of(client, name, fileSystem.getSourcesList(), from, to.build());
   }
 
   private void setKeys(BucketCredentialOptions keys) throws IOException {

@@ -15,6 +15,16 @@ public final class SourceCommandLines {
         .formatted(fileSystem, word(ImportSources.url(source)), endpoint(source));
   }
 
+  /** Returns the command that moves the source to an endpoint. */
+  public static String move(String fileSystem, ImportSource source, String newEndpoint) {
+    return "curvefs source set %s %s --endpoint %s --new-endpoint %s"
+        .formatted(
+            fileSystem,
+            word(ImportSources.url(source)),
+            word(source.getStore().getEndpoint()),
+            word(newEndpoint));
+  }
+
   /**
    * Returns the command that refreshes imported files.
    *

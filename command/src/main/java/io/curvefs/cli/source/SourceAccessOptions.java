@@ -25,7 +25,7 @@ import picocli.CommandLine.Spec;
 /**
  * The options that say where an import source is and how to read it. What they leave open is taken
  * from a registered source that contains the URL, the file system's own bucket or the AWS settings.
- * Stored keys are only ever used for the endpoint that they were stored for.
+ * Stored keys are used for another endpoint only if their source moves there.
  */
 public final class SourceAccessOptions {
   @Option(
@@ -124,9 +124,52 @@ public final class SourceAccessOptions {
       source.setPrefix(url.prefix());
     }
     source.getStoreBuilder().setVirtualHost(found.virtualHost());
-    return source
-        .setId(ImportSources.id(found.endpoint(), url.bucket(), source.getPrefix()))
-        .build();
+    return source.setId(ImportSources.idIn(fileSystem, source.build())).build();
+  }
+
+  /** Returns the value of {@code --endpoint}, if it was given. */
+  @Nullable String endpoint() {
+    return endpoint;
+  }
+
+  /**
+   * Returns a registered source at another location, after checking that it can be listed there. It
+   * keeps its credentials unless the options give others. Changes nothing.
+   */
+  ImportSource movedTo(
+      FileSystem fileSystem, ImportSource registered, String service, String bucket)
+      throws IOException {
+    BucketResolver resolver = new BucketResolver(service, region, profile);
+    ImportSource.Builder source = registered.toBuilder();
+    ObjectStoreConfig.Builder store = source.getStoreBuilder();
+    if (!service.equals(store.getEndpoint())) {
+      store.setEndpoint(service.isEmpty() ? S3Location.awsEndpoint(store.getRegion()) : service);
+    }
+    store.setBucket(bucket).clearVirtualHost();
+    if (hasCredentialOption() || profile != null) {
+      setCredentials(source, credentials(resolver.settings()));
+    } else if (inheritsAt(fileSystem.getObjectStore(), registered, service)) {
+      ObjectStoreConfig own = fileSystem.getObjectStore();
+      source.setInheritsKeys(true);
+      store.setAccessKey(own.getAccessKey()).setSecretKey(own.getSecretKey());
+    }
+    applyTo(source);
+    S3Location found =
+        resolver.probe(
+            S3Location.of(source.build()), source.getPrefix(), true, !store.hasVirtualHost());
+    store
+        .setEndpoint(found.endpoint())
+        .setRegion(found.region())
+        .setVirtualHost(found.virtualHost());
+    return source.build();
+  }
+
+  /** A source that its file system has left behind has a copy of the keys that it inherited. */
+  private static boolean inheritsAt(ObjectStoreConfig own, ImportSource source, String service) {
+    return !ImportSources.isSameEndpoint(source.getStore().getEndpoint(), service)
+        && ImportSources.isSameEndpoint(own.getEndpoint(), service)
+        && !own.getAccessKey().isEmpty()
+        && source.getStore().getAccessKey().equals(own.getAccessKey());
   }
 
   private static @Nullable String registeredEndpoint(FileSystem fileSystem, S3Prefix url) {

@@ -1,5 +1,6 @@
 package io.curvefs.cli.source;
 
+import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
@@ -42,7 +43,7 @@ public final class SourceCommand {
 
   private static final String URL_HELP = "The source, as 'curvefs source list' shows it.";
 
-  private static String describe(ImportSource source) {
+  static String describe(ImportSource source) {
     return TerminalEscaper.escape(ImportSources.url(source))
         + " at "
         + S3Location.of(source).display();
@@ -110,8 +111,9 @@ public final class SourceCommand {
   @Command(
       name = "set",
       description = {
-        "Replace the credentials of a source, or register a source.",
-        "The source is listed with the new credentials first. Mounts use them within seconds."
+        "Replace the credentials of a source, move a source, or register a source.",
+        "The source is listed with the new credentials first. Mounts use them within seconds.",
+        "A move first reads a sample of the source's objects at the new location."
       })
   static final class SourceSetCommand extends FileSystemArgumentCommand {
     @Parameters(index = "1", paramLabel = URL_LABEL, description = URL_HELP)
@@ -119,11 +121,17 @@ public final class SourceCommand {
 
     @Mixin private SourceAccessOptions access;
 
+    @Mixin private SourceMoveOptions move;
+
     @Override
     public Integer call() throws IOException {
       S3Prefix typed = S3Prefix.parse(url);
       try (AdminClient client = connect()) {
         Routing latest = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
+        if (move.isMove()) {
+          move.move(client, latest.getFileSystem(), typed, access);
+          return 0;
+        }
         ImportSource source = access.resolve(latest, typed);
         ImportSource registered =
             ImportSources.covering(
@@ -140,6 +148,7 @@ public final class SourceCommand {
         ImportSource stored = SourceRegistryClient.put(client, name, source);
         if (registered == null) {
           System.out.println("registered " + describe(stored) + " as a new source");
+          suggestMove(latest.getFileSystem(), stored);
         } else if (stored.equals(registered)) {
           System.out.println(describe(stored) + " is unchanged, and can be listed");
         } else {
@@ -147,6 +156,17 @@ public final class SourceCommand {
         }
       }
       return 0;
+    }
+
+    private void suggestMove(FileSystem before, ImportSource added) {
+      for (ImportSource other : before.getSourcesList()) {
+        if (ImportSources.url(other).equals(ImportSources.url(added))) {
+          System.out.printf(
+              "existing files still read %s; to move them too, run:%n  %s%n",
+              describe(other),
+              SourceCommandLines.move(name, other, added.getStore().getEndpoint()));
+        }
+      }
     }
   }
 
@@ -172,33 +192,13 @@ public final class SourceCommand {
       try (AdminClient client = connect();
           ProgressLine progress = new ProgressLine()) {
         FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
-        ImportSource source = find(fileSystem, typed);
+        List<ImportSource> sources = SourceRegistryClient.find(fileSystem, typed, endpoint);
         SourceRegistryClient.remove(
-            client, fileSystem, source, rows -> progress.show("checked " + rows + " chunks"));
+            client, fileSystem, sources, rows -> progress.show("checked " + rows + " chunks"));
         progress.clear();
-        System.out.println("removed the source " + describe(source));
+        System.out.println("removed the source " + describe(sources.get(0)));
       }
       return 0;
-    }
-
-    private ImportSource find(FileSystem fileSystem, S3Prefix typed) throws IOException {
-      String service = endpoint;
-      List<ImportSource> found =
-          fileSystem.getSourcesList().stream()
-              .filter(source -> ImportSources.url(source).equals(typed.toString()))
-              .filter(
-                  source ->
-                      service == null
-                          || ImportSources.isSameEndpoint(service, source.getStore().getEndpoint()))
-              .toList();
-      if (found.isEmpty()) {
-        throw new IOException(
-            "'%s' has no source %s: see 'curvefs source list %s'".formatted(name, typed, name));
-      }
-      if (found.size() > 1) {
-        throw SourceRegistryClient.ambiguous(typed);
-      }
-      return found.get(0);
     }
   }
 }

@@ -7,6 +7,7 @@ import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -16,10 +17,12 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
+import java.util.List;
 import java.util.TreeSet;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
-/** Registers and removes the import sources of a file system. Changes need a write token. */
+/** Registers, moves and removes the import sources of a file system. Changes need a write token. */
 public final class SourceRegistryClient {
   private SourceRegistryClient() {}
 
@@ -51,13 +54,82 @@ public final class SourceRegistryClient {
         .getSource();
   }
 
+  /** Registers a source of a dump under the id that its extents refer to. Idempotent. */
+  public static void restore(AdminClient client, String fileSystem, ImportSource source)
+      throws IOException {
+    PutSourceRequest.Builder put =
+        PutSourceRequest.newBuilder()
+            .setFileSystem(fileSystem)
+            .setSource(source)
+            .setRestores(ImportSources.needsStoredId(source));
+    ImportSource stored =
+        client
+            .callCoordinatorIfSupported(
+                CoordinateRequest.newBuilder().setPutSource(put), "upgrade them to import files")
+            .getSource();
+    if (stored.getId() != source.getId()) {
+      throw new IOException(
+          "the metaservers run an older version: upgrade them to load sources that have moved");
+    }
+  }
+
+  /** Gives registered sources their new locations and credentials, in one step. Idempotent. */
+  public static void move(AdminClient client, String fileSystem, List<ImportSource> targets)
+      throws IOException {
+    MoveSourcesRequest.Builder move =
+        MoveSourcesRequest.newBuilder().setFileSystem(fileSystem).addAllSources(targets);
+    client.callCoordinatorIfSupported(
+        CoordinateRequest.newBuilder().setMoveSources(move), "upgrade them to move a source");
+  }
+
   /**
-   * Removes a source, after reading all chunks of the file system to check that none refers to it.
+   * Returns the sources with this URL, which all have one location.
+   *
+   * @param endpoint null for any
+   */
+  static List<ImportSource> find(FileSystem fileSystem, S3Prefix url, @Nullable String endpoint)
+      throws IOException {
+    List<ImportSource> found =
+        fileSystem.getSourcesList().stream()
+            .filter(source -> ImportSources.url(source).equals(url.toString()))
+            .filter(
+                source ->
+                    endpoint == null
+                        || ImportSources.isSameEndpoint(endpoint, source.getStore().getEndpoint()))
+            .toList();
+    if (found.isEmpty()) {
+      throw new IOException(
+          "'%s' has no source %s%s: see 'curvefs source list %s'"
+              .formatted(
+                  fileSystem.getName(),
+                  url,
+                  endpoint == null ? "" : " at that endpoint",
+                  fileSystem.getName()));
+    }
+    if (!found.stream().allMatch(source -> ImportSources.haveSameLocation(source, found.get(0)))) {
+      throw ambiguous(url);
+    }
+    return found;
+  }
+
+  /**
+   * Removes sources, after reading all chunks of the file system to check that none refers to them.
    *
    * @param fileSystem from {@link AdminClient#route}
    * @param progress receives the number of chunks read so far
    */
   static void remove(
+      AdminClient client, FileSystem fileSystem, List<ImportSource> sources, LongConsumer progress)
+      throws IOException {
+    for (ImportSource source : sources) {
+      requireNoReferences(client, fileSystem, source, progress);
+    }
+    for (ImportSource source : sources) {
+      removeUnused(client, fileSystem, source);
+    }
+  }
+
+  private static void requireNoReferences(
       AdminClient client, FileSystem fileSystem, ImportSource source, LongConsumer progress)
       throws IOException {
     long rows = 0;
@@ -75,7 +147,6 @@ public final class SourceRegistryClient {
         scan.setAfter(page.getScanAfter());
       } while (!scan.getAfter().isEmpty());
     }
-    removeUnused(client, fileSystem, source);
   }
 
   /** Removes a source to which no file can refer. Idempotent. */

@@ -268,7 +268,7 @@ final class ImportBatch {
    */
   private boolean isOutdated(String file, Inode existing, ImportedObject object, boolean isFirst)
       throws IOException {
-    switch (ImportedFiles.compare(existing, ImportedFiles.record(context.source, object))) {
+    switch (context.comparison.compare(existing, object)) {
       case UNCHANGED -> job.count(ImportJob.UNCHANGED, isFirst ? 1 : 0);
       case CHANGED_LOCALLY -> context.keep(file, ImportContext.CHANGED_LOCALLY);
       case OTHER_FILE -> context.keep(file, "the file was not imported from this object");

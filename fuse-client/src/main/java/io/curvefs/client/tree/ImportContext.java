@@ -12,7 +12,6 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeProblem;
-import io.curvefs.slice.ImportedFiles;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,6 +24,7 @@ final class ImportContext {
   final TreeJobContext job;
   final ImportTree request;
   final ImportSource source;
+  final ImportComparison comparison;
   final NamespaceClient namespace;
   final TreeSupport trees;
 
@@ -37,10 +37,12 @@ final class ImportContext {
   /** The inodes that a dry run would have removed by now. */
   final InodeBitmap wouldRemove = InodeBitmap.exact();
 
-  ImportContext(TreeJobContext job, TreeServices mount, ImportTree request, ImportSource source) {
+  ImportContext(TreeJobContext job, TreeServices mount, ImportTree request, ImportSource source)
+      throws ErrorCodeException {
     this.job = job;
     this.request = request;
     this.source = source;
+    this.comparison = new ImportComparison(mount.namespace().meta(), source);
     this.namespace = mount.namespace();
     this.trees = mount.vfs().trees();
     this.destination = new CopyContext(job, mount);
@@ -48,8 +50,7 @@ final class ImportContext {
 
   /** Whether a file was imported from the key that a path stands for. */
   boolean isImportOf(Inode file, String path) {
-    return ImportedFiles.isImportOf(
-        file, source.getStore().getBucket(), request.getPrefix() + path);
+    return comparison.isImportOf(file, request.getPrefix() + path);
   }
 
   /** Reads files again, after committing what this mount has written to them. */

@@ -20,6 +20,7 @@ import io.curvefs.proto.ImportEntry;
 import io.curvefs.proto.ImportPage;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
+import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TreeProblem;
@@ -59,6 +60,7 @@ class ImportJobTest {
   private ImportTree.Builder request;
   private JobCaller caller = JobCaller.ROOT;
   private int threads = 4;
+  private String versionId = "";
   private boolean isComplete = true;
 
   @BeforeAll
@@ -112,7 +114,10 @@ class ImportJobTest {
     ByteArrayOutputStream input = new ByteArrayOutputStream();
     for (List<String> page : pages) {
       ImportPage.newBuilder()
-          .addAllEntries(page.stream().map(ImportJobTest::entry).toList())
+          .addAllEntries(
+              page.stream()
+                  .map(object -> entry(object).toBuilder().setVersionId(versionId).build())
+                  .toList())
           .build()
           .writeDelimitedTo(input);
     }
@@ -136,6 +141,35 @@ class ImportJobTest {
         .filter(problem -> problem.getKind() == kind)
         .map(problem -> problem.getPath().toStringUtf8())
         .toList();
+  }
+
+  @Test
+  void a_refresh_after_a_move_replaces_only_what_has_changed() throws IOException {
+    versionId = "first";
+    run("same", "empty=0", "changed", "deleted");
+    ImportSource.Builder moved = request.getSourceBuilder();
+    moved.getStoreBuilder().setBucket("copy").setEndpoint("http://127.0.0.1:9");
+    MoveSourcesRequest.Builder move =
+        MoveSourcesRequest.newBuilder()
+            .setFileSystem(mount.meta.fileSystem().getName())
+            .addSources(moved);
+    cluster.coordinate(CoordinateRequest.newBuilder().setMoveSources(move));
+    assertThat(counts(run("same", "empty=0"))).isEqualTo(Map.of(ImportJob.UNCHANGED, 2L));
+
+    // through another source, as an import of the whole bucket does
+    PutSourceRequest.Builder put =
+        PutSourceRequest.newBuilder()
+            .setFileSystem(move.getFileSystem())
+            .setSource(moved.clone().clearPrefix());
+    request.setSource(
+        cluster.coordinate(CoordinateRequest.newBuilder().setPutSource(put)).getSource());
+    request.setDelete(true);
+    versionId = "of the copy";
+    assertThat(counts(run("same", "empty=0", "changed=2")))
+        .containsEntry(ImportJob.UNCHANGED, 2L)
+        .containsEntry(ImportJob.REMOVED, 1L)
+        .hasSize(3);
+    assertThat(tree()).containsExactlyInAnyOrder("same", "empty=0", "changed=2");
   }
 
   /** The whole tree, in the notation of objects. */

@@ -117,6 +117,7 @@ public final class BucketBackupRows {
         .setCreated(source.getCreated())
         .setInheritsKeys(source.getInheritsKeys())
         .setProfile(source.getProfile())
+        .addAllFormerLocations(source.getFormerLocationsList())
         .build();
   }
 

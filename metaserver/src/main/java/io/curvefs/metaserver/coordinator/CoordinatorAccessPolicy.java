@@ -45,6 +45,7 @@ final class CoordinatorAccessPolicy {
       case CLOSE_SESSION -> mayClose(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE -> mayChange(grant, request.getPutSource().getFileSystem(), tables);
       case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
+      case MOVE_SOURCES -> mayChange(grant, request.getMoveSources().getFileSystem(), tables);
       case VIEW ->
           !grant.getReadOnly() && GrantChecks.covers(grant, request.getView().getFileSystem());
       case LIST_BLOCK_GROUPS ->

@@ -16,6 +16,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ForgetFileSystem;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateRequest;
@@ -329,7 +330,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
           return buckets.claim(changed.build());
         };
     return runDeduplicated(
-        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next));
+        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next, List.of()));
   }
 
   /** Sets or removes the keys for read-only tokens, after verifying that new ones can read. */
@@ -370,7 +371,10 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
               : changed;
         };
     return runDeduplicated(
-        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next));
+        request,
+        () ->
+            setObjectStore(
+                leaderTerm, request.getFileSystem(), next, request.getMovedSourcesList()));
   }
 
   /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
@@ -390,13 +394,14 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
     List<Session> sessions = tables.sessionsOf(fileSystem.getId());
     if (sessions.isEmpty()) {
-      propose(leaderTerm, fileSystem, store.toBuilder().setBucket(parked.text()).build());
+      propose(
+          leaderTerm, fileSystem, store.toBuilder().setBucket(parked.text()).build(), List.of());
       sessions = coordinator.tables().sessionsOf(fileSystem.getId());
       if (sessions.isEmpty()) {
         log.info("file system '{}' has released its objects", name);
         return;
       }
-      propose(leaderTerm, fileSystem, store); // roll back: a mount opened a session in the meantime
+      propose(leaderTerm, fileSystem, store, List.of()); // roll back: a mount has opened a session
     }
     throw mounted(name, sessions);
   }
@@ -452,7 +457,11 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
   }
 
-  private void setObjectStore(LeaderTerm leaderTerm, String address, ObjectStoreUpdate next)
+  private void setObjectStore(
+      LeaderTerm leaderTerm,
+      String address,
+      ObjectStoreUpdate next,
+      List<ImportSource> movedSources)
       throws IOException {
     CoordinatorTables tables = readTables();
     FileSystem fileSystem = addressed(tables, address);
@@ -470,17 +479,27 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
     ObjectStoreConfig store = checked(next, fileSystem);
     ReadOnlyKeyChanges.requireDistinct(fileSystem.getReadOnlyKeys(), store);
-    propose(leaderTerm, fileSystem, store);
+    propose(leaderTerm, fileSystem, store, movedSources);
   }
 
-  private void propose(LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)
+  private void propose(
+      LeaderTerm leaderTerm,
+      FileSystem fileSystem,
+      ObjectStoreConfig store,
+      List<ImportSource> movedSources)
       throws IOException {
     CoordinatorChange.Builder change =
         CoordinatorChange.newBuilder()
             .setSetObjectStore(
                 SetObjectStore.newBuilder()
                     .setFileSystem(fileSystem.getId())
-                    .setObjectStore(store));
+                    .setObjectStore(store)
+                    .addAllMovedSources(movedSources));
+    if (!movedSources.isEmpty()) {
+      change =
+          ImportSourceRequestHandler.checkedMove(
+              change, fileSystem, movedSources, coordinator.tables());
+    }
     if (!store.getOptions().equals(fileSystem.getObjectStore().getOptions())) {
       CoordinatorTables tables = coordinator.tables();
       change =

@@ -175,6 +175,7 @@ public final class CoordinatorService {
               tables -> smallWrites.set(leaderTerm, tables, request.getSetSmallWrites()));
       case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
+      case MOVE_SOURCES -> sources.move(leaderTerm, request.getMoveSources());
       case VIEW -> views.handle(leaderTerm, request.getView());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());

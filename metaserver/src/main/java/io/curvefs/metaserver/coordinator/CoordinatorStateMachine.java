@@ -111,6 +111,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case PUT_SOURCE ->
           ImportSourceChanges.put(change.getPutSource(), entry.getTime(), tables, rows);
       case REMOVE_SOURCE -> ImportSourceChanges.remove(change.getRemoveSource(), tables, rows);
+      case MOVE_SOURCES -> ImportSourceChanges.move(change.getMoveSources(), tables, rows);
       case KIND_NOT_SET ->
           throw new IllegalStateException("the log contains a change written by a newer version");
     };
@@ -222,7 +223,11 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
         rows,
         ImportSourceChanges.withInheritedKeys(
             SmallWritesChanges.disabledIfIneligible(
-                fileSystem.toBuilder().setObjectStore(set.getObjectStore()))));
+                fileSystem.toBuilder()
+                    .setObjectStore(set.getObjectStore())
+                    .clearSources()
+                    .addAllSources(
+                        ImportSourceChanges.afterMoves(fileSystem, set.getMovedSourcesList())))));
     nextEpoch(tables, rows); // mounts need the new configuration
     return done(fileSystem.getId());
   }

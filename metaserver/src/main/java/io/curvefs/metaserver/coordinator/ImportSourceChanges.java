@@ -8,9 +8,11 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.MoveSources;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSource;
 import io.curvefs.proto.RemoveSource;
+import io.curvefs.proto.SourceLocation;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ImportSources;
 import java.util.ArrayList;
@@ -22,6 +24,9 @@ import java.util.List;
  * increments the routing epoch, so that mounts learn of it. All changes are idempotent.
  */
 final class ImportSourceChanges {
+  /** Bounds the routing. Part of the meaning of {@link MoveSources}. */
+  private static final int FORMER_LOCATIONS_MAX = 16;
+
   private ImportSourceChanges() {}
 
   static CoordinatorOutcome put(
@@ -40,8 +45,18 @@ final class ImportSourceChanges {
                 + ImportSources.url(existing)
                 + ": import a longer or a shorter prefix");
       }
-      source.setNonce(existing.getNonce()).setCreated(existing.getCreated());
-    } else if (fileSystem.getSourcesCount() >= ImportSources.PER_FILE_SYSTEM_MAX) {
+      // sources that a move has brought to one location are updated together
+      List<ImportSource> updated =
+          fileSystem.getSourcesList().stream()
+              .map(
+                  one ->
+                      ImportSources.haveSameLocation(one, existing)
+                          ? withAccessOf(put.getSource(), one).build()
+                          : one)
+              .toList();
+      return store(fileSystem, updated, tables, rows);
+    }
+    if (fileSystem.getSourcesCount() >= ImportSources.PER_FILE_SYSTEM_MAX) {
       return outcome(
           CoordinatorOutcome.Kind.BAD_SOURCE,
           "a file system has at most "
@@ -52,6 +67,46 @@ final class ImportSourceChanges {
     sources.add(source.build());
     sources.sort(Comparator.comparingInt(ImportSource::getId));
     return store(fileSystem, sources, tables, rows);
+  }
+
+  static CoordinatorOutcome move(MoveSources move, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(move.getFileSystem());
+    return fileSystem == null
+        ? outcome(CoordinatorOutcome.Kind.NOT_FOUND)
+        : store(fileSystem, afterMoves(fileSystem, move.getSourcesList()), tables, rows);
+  }
+
+  /** Returns all sources of the file system, with those that have a target moved there. */
+  static List<ImportSource> afterMoves(FileSystem fileSystem, List<ImportSource> targets) {
+    List<ImportSource> sources = new ArrayList<>(fileSystem.getSourcesList());
+    for (ImportSource target : targets) {
+      sources.replaceAll(one -> one.getId() == target.getId() ? moved(one, target) : one);
+    }
+    return sources;
+  }
+
+  private static ImportSource moved(ImportSource source, ImportSource target) {
+    List<SourceLocation> former = new ArrayList<>(source.getFormerLocationsList());
+    former.add(ImportSources.location(source));
+    former.removeIf(ImportSources.location(target)::equals);
+    if (former.size() > FORMER_LOCATIONS_MAX) {
+      former.remove(1); // most files were imported at the first location
+    }
+    return withAccessOf(target, source)
+        .clearFormerLocations()
+        .addAllFormerLocations(former)
+        .build();
+  }
+
+  /** Returns a registered source with the store and the credentials of another description. */
+  private static ImportSource.Builder withAccessOf(ImportSource given, ImportSource registered) {
+    return given.toBuilder()
+        .setId(registered.getId())
+        .setPrefix(registered.getPrefix())
+        .setNonce(registered.getNonce())
+        .setCreated(registered.getCreated())
+        .clearFormerLocations()
+        .addAllFormerLocations(registered.getFormerLocationsList());
   }
 
   static CoordinatorOutcome remove(RemoveSource remove, CoordinatorTables tables, WriteSet rows) {

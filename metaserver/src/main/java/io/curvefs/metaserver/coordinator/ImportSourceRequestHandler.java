@@ -10,6 +10,8 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.MoveSources;
+import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSource;
 import io.curvefs.proto.PutSourceRequest;
@@ -18,10 +20,11 @@ import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.slice.ImportSources;
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Handles the requests that register and remove import sources. The metaservers only store a
+ * Handles the requests that register, move and remove import sources. The metaservers only store a
  * source; the client has checked that it can be read. Thread-safe.
  */
 record ImportSourceRequestHandler(Coordinator coordinator) {
@@ -34,7 +37,11 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
 
   CompletableFuture<CoordinateReply> put(
       Coordinator.LeaderTerm leaderTerm, PutSourceRequest request) throws ErrorCodeException {
-    ImportSource source = validated(request.getSource());
+    ImportSource given = request.getSource();
+    validate(given);
+    if (request.getRestores() && given.getId() <= 0) {
+      throw new ErrorCodeException(ErrorCode.BAD_OBJECT_STORE, "a source's id must be positive");
+    }
     String name = request.getFileSystem();
     return coordinator.read(
         tables -> {
@@ -45,14 +52,65 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
                 "cannot import into '" + name + "': " + ImportSources.NOT_ON_VOLUMES);
           }
           requireSupport(tables);
-          requireOutsideFileSystems(tables, source);
+          requireOutsideFileSystems(tables, given);
+          ImportSource.Builder source = given.toBuilder().setNonce(newNonce());
+          if (!request.getRestores()) {
+            source.setId(ImportSources.idIn(fileSystem, given)).clearFormerLocations();
+          }
           PutSource.Builder put =
               PutSource.newBuilder().setFileSystem(fileSystem.getId()).setSource(source);
+          CoordinatorChange.Builder change = CoordinatorChange.newBuilder().setPutSource(put);
           return coordinator.propose(
               leaderTerm,
-              CoordinatorChange.newBuilder().setPutSource(put),
-              outcome -> stored(outcome, name, source));
+              request.getRestores()
+                  ? FormatVersionGate.VERSION_8.raising(
+                      change, tables, "moved sources can be loaded")
+                  : change,
+              outcome -> stored(outcome, name, source.build()));
         });
+  }
+
+  CompletableFuture<CoordinateReply> move(
+      Coordinator.LeaderTerm leaderTerm, MoveSourcesRequest request) {
+    String name = request.getFileSystem();
+    return coordinator.read(
+        tables -> {
+          FileSystem fileSystem = tables.requireFileSystem(name);
+          MoveSources.Builder move =
+              MoveSources.newBuilder()
+                  .setFileSystem(fileSystem.getId())
+                  .addAllSources(request.getSourcesList());
+          return coordinator.change(
+              leaderTerm,
+              checkedMove(
+                  CoordinatorChange.newBuilder().setMoveSources(move),
+                  fileSystem,
+                  request.getSourcesList(),
+                  tables),
+              outcome -> coordinator.tables().noSuchFileSystem(name));
+        });
+  }
+
+  /** Returns a change that moves sources, marked with the format version that it needs. */
+  static CoordinatorChange.Builder checkedMove(
+      CoordinatorChange.Builder change,
+      FileSystem fileSystem,
+      List<ImportSource> targets,
+      CoordinatorTables tables)
+      throws ErrorCodeException {
+    for (ImportSource target : targets) {
+      if (ImportSources.find(fileSystem, target.getId())
+          .filter(registered -> registered.getPrefix().equals(target.getPrefix()))
+          .isEmpty()) {
+        throw new ErrorCodeException(
+            ErrorCode.WRONG_STATE,
+            "the source %s is no longer registered: see 'curvefs source list %s'"
+                .formatted(ImportSources.url(target), fileSystem.getName()));
+      }
+      validate(target);
+      requireOutsideFileSystems(tables, target);
+    }
+    return FormatVersionGate.VERSION_8.raising(change, tables, "sources can be moved");
   }
 
   private CoordinateReply stored(CoordinatorOutcome outcome, String name, ImportSource source)
@@ -93,8 +151,7 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
         });
   }
 
-  /** Returns the source with its id and a new nonce. */
-  private static ImportSource validated(ImportSource given) throws ErrorCodeException {
+  private static void validate(ImportSource given) throws ErrorCodeException {
     ObjectStoreConfig store = given.getStore();
     try {
       S3Location.of(store);
@@ -104,17 +161,21 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
     if (given.getAnonymous() && (given.getInheritsKeys() || !store.getAccessKey().isEmpty())) {
       throw new ErrorCodeException(ErrorCode.BAD_OBJECT_STORE, "an anonymous source has no keys");
     }
-    if (given.getSerializedSize() > SOURCE_BYTES_MAX) {
+    if (given.toBuilder().clearFormerLocations().build().getSerializedSize() > SOURCE_BYTES_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_OBJECT_STORE,
           "the source's prefix, endpoint and keys exceed " + SOURCE_BYTES_MAX + " bytes");
     }
+    if (given.getSerializedSize() > 2 * SOURCE_BYTES_MAX) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE, "the source's former locations are too long");
+    }
+  }
+
+  private static ByteString newNonce() {
     byte[] nonce = new byte[NONCE_BYTES];
     RANDOM.nextBytes(nonce);
-    return given.toBuilder()
-        .setId(ImportSources.id(store.getEndpoint(), store.getBucket(), given.getPrefix()))
-        .setNonce(ByteString.copyFrom(nonce))
-        .build();
+    return ByteString.copyFrom(nonce);
   }
 
   private static void requireSupport(CoordinatorTables tables) throws ErrorCodeException {

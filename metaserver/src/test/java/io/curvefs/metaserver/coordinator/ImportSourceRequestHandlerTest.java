@@ -13,6 +13,7 @@ import io.curvefs.proto.Grant;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSource;
 import io.curvefs.proto.PutSourceRequest;
@@ -147,6 +148,66 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
             .setSecretKey("moved"));
     assertThat(sources().get(0).getStore().getSecretKey()).isEqualTo("rotated");
     assertThat(sources().get(0).getInheritsKeys()).isFalse();
+  }
+
+  private static CoordinateRequest.Builder moving(ImportSource source, String bucket) {
+    ImportSource.Builder target = source.toBuilder().clearNonce();
+    target.getStoreBuilder().setBucket(bucket);
+    return CoordinateRequest.newBuilder()
+        .setMoveSources(MoveSourcesRequest.newBuilder().setFileSystem("a").addSources(target));
+  }
+
+  @Test
+  void a_moved_source_keeps_its_identity_and_its_old_location_can_be_used_again() throws Exception {
+    ImportSource first = ask(putting("a", source("set/", "one"))).getSource();
+    ask(moving(first, "copy"));
+    ask(moving(first, "copy"));
+
+    ImportSource.Builder moved =
+        first.toBuilder().addFormerLocations(ImportSources.location(first));
+    assertThat(sources()).containsExactly(moved.setStore(store("copy", "one")).build());
+    assertThat(ask(putting("a", source("set/", "").setStore(store("copy", "two")))).getSource())
+        .isEqualTo(moved.setStore(store("copy", "two")).build());
+
+    ImportSource second = ask(putting("a", source("set/", "one"))).getSource();
+    assertThat(second.getId()).isNotEqualTo(first.getId());
+    ask(moving(second, "copy"));
+    ask(putting("a", source("set/", "").setStore(store("copy", "three"))));
+    assertThat(sources())
+        .map(ImportSource::getStore)
+        .hasSize(2)
+        .containsOnly(store("copy", "three").build());
+
+    for (int i = 0; i < 20; i++) {
+      ask(moving(first, "copy" + i));
+    }
+    assertThat(
+            ImportSources.find(routing("a").getFileSystem(), first.getId())
+                .orElseThrow()
+                .getFormerLocationsList())
+        .hasSize(16)
+        .startsWith(ImportSources.location(first));
+  }
+
+  @Test
+  void a_move_needs_format_eight_a_write_token_and_a_valid_target() throws Exception {
+    heartbeat(1, ServerFeatures.CURRENT);
+    heartbeat(2, ServerFeatures.FORMAT_7);
+    ImportSource source = ask(putting("a", source(UUID + "/", "one"))).getSource();
+    assertThatThrownBy(() -> ask(moving(source, "copy"))).hasMessageContaining("upgrade 2 at");
+    heartbeat(2, ServerFeatures.FORMAT_8);
+    Asker.Builder reader = Asker.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
+    assertThatThrownBy(() -> ask(moving(source, "copy").setAsker(reader)))
+        .hasMessageContaining("permission denied");
+    assertThatThrownBy(() -> ask(moving(source, "own"))).hasMessageContaining("holds the blocks");
+    assertThatThrownBy(() -> ask(moving(source, "x"))).hasMessageContaining("not a valid bucket");
+    assertThat(routing("a").getFormatVersion()).isLessThan(8);
+
+    ask(moving(source, "copy"));
+
+    assertThat(routing("a").getFormatVersion()).isEqualTo(8);
+    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.FORMAT_7))
+        .hasMessageContaining("format version 8");
   }
 
   @Test

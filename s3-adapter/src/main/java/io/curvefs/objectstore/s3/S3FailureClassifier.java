@@ -150,7 +150,12 @@ final class S3FailureClassifier {
   /** Whether a version is gone, or may not be requested by its id. */
   static boolean isVersionUnavailable(AwsServiceException response) {
     return response.statusCode() == 404
-        || (response.statusCode() == 403 && !code(response).equals(ARCHIVED_CODE));
+        || (response.statusCode() == 403 && !code(response).equals(ARCHIVED_CODE))
+        // after a move: the id has another store's syntax, names a shorter object, or is
+        // unsupported
+        || (response.statusCode() == 400 && code(response).startsWith("Invalid"))
+        || response.statusCode() == 416
+        || response.statusCode() == 501;
   }
 
   /** Whether no trusted CA has signed the server's certificate. A wrong clock does not count. */

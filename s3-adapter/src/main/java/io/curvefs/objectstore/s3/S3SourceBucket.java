@@ -26,9 +26,12 @@ final class S3SourceBucket implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(S3SourceBucket.class);
 
   private final S3ObjectStore store;
-  private final String bucket;
+  private final Supplier<S3Location> location;
 
-  /** Whether the last read by version id was denied although the current object was readable. */
+  /** Whether the last read by version id failed although the current object was readable. */
+  private final AtomicBoolean prefersCurrent = new AtomicBoolean();
+
+  /** Whether a denial was logged since the last successful read by version id. */
   private final AtomicBoolean deniesVersions = new AtomicBoolean();
 
   /**
@@ -40,7 +43,7 @@ final class S3SourceBucket implements AutoCloseable {
    */
   S3SourceBucket(
       Supplier<S3Location> location, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
-    bucket = location.get().bucket();
+    this.location = location;
     store = new S3ObjectStore(location, CaBundle.OF_PROCESS, limits, metrics);
   }
 
@@ -91,9 +94,9 @@ final class S3SourceBucket implements AutoCloseable {
 
   /**
    * Requests the version by its id, and otherwise the current object if it has the same ETag.
-   * Reading by id needs a permission of its own, and a version may expire after the same content
-   * was uploaded again. A denial only changes the order of the two requests, so it never makes a
-   * readable version unreadable.
+   * Reading by id needs a permission of its own, a version may expire after the same content was
+   * uploaded again, and a copy of the bucket has other ids. A failure only changes the order of the
+   * two requests, so it never makes a readable version unreadable.
    */
   private int getVersionOrCurrent(
       S3HttpClient http, ObjectVersion object, S3GetBodyReader reader, long deadline)
@@ -101,7 +104,7 @@ final class S3SourceBucket implements AutoCloseable {
     if (object.versionId().isEmpty()) {
       return getCurrent(http, object, reader, deadline);
     }
-    if (deniesVersions.get()) {
+    if (prefersCurrent.get()) {
       try {
         return getCurrent(http, object, reader, deadline);
       } catch (AwsServiceException e) {
@@ -114,18 +117,28 @@ final class S3SourceBucket implements AutoCloseable {
     }
     try {
       int count = getVersion(http, object, reader, deadline);
+      prefersCurrent.set(false);
       deniesVersions.set(false);
+      return count;
+    } catch (ObjectStoreException e) {
+      if (e.kind() != ObjectStoreException.Kind.CHANGED) {
+        throw e;
+      }
+      // In a copy of the bucket, the id belongs to another version.
+      int count = getCurrent(http, object, reader, deadline);
+      prefersCurrent.set(true);
       return count;
     } catch (AwsServiceException e) {
       if (!S3FailureClassifier.isVersionUnavailable(e)) {
         throw e;
       }
       int count = getCurrent(http, object, reader, deadline);
+      prefersCurrent.set(true);
       if (e.statusCode() == 403 && !deniesVersions.getAndSet(true)) {
         log.warn(
             "reading objects of bucket '{}' by version id is denied, so imported files become stale when"
                 + " their objects are replaced: allow s3:GetObjectVersion",
-            bucket);
+            location.get().bucket());
       }
       return count;
     }

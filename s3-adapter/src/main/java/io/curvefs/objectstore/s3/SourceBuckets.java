@@ -18,7 +18,7 @@ import java.util.function.Supplier;
 
 /**
  * Reads imported objects from the sources of one file system. A source's bucket is opened on first
- * use, and each request uses the source's current credentials. Thread-safe.
+ * use, and each request uses the source's current location and credentials. Thread-safe.
  */
 public final class SourceBuckets implements AutoCloseable {
   private final Supplier<FileSystem> fileSystem;

@@ -192,6 +192,36 @@ class S3SourceBucketTest {
   }
 
   @Test
+  void a_version_id_of_another_store_costs_one_request_and_never_gives_other_bytes()
+      throws IOException {
+    s3.beforeRequest(
+        request -> {
+          if ("foreign".equals(request.query().get("versionId"))) {
+            throw new S3ErrorResponse(400, "InvalidArgument");
+          }
+        });
+    ObjectVersion copied = new ObjectVersion("k", 5, objects.put("k", "first").etag(), "foreign");
+    assertThat(text(copied)).isEqualTo("first");
+    assertThat(text(copied)).isEqualTo("first");
+    assertThat(s3.requests()).hasSize(3);
+
+    objects.put("k", "other");
+    assertThat(failure(copied, 0, 5)).isEqualTo(Kind.CHANGED);
+  }
+
+  @Test
+  void a_version_id_that_names_a_shorter_object_in_a_copy_is_ignored() throws IOException {
+    objects.enableVersioning();
+    String id = objects.put("k", "x").versionId();
+    ObjectVersion copied = new ObjectVersion("k", 5, objects.put("k", "first").etag(), id);
+    ByteBuffer end = ByteBuffer.allocate(2);
+
+    source.read(copied, 3, List.of(end));
+
+    assertThat(end.array()).containsExactly('s', 't');
+  }
+
+  @Test
   void an_archived_object_is_not_reported_as_wrong_keys() throws IOException {
     source.verify(versionOf(objects.put("warm", "x")));
     ObjectVersion cold = versionOf(objects.putArchived("cold", new byte[3], "GLACIER"));

@@ -57,14 +57,15 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
     }
   }
 
-  /** Reads a range, also if the source or its keys are newer than this mount's last heartbeat. */
+  /** Reads a range, also if the source was added, changed or moved since the last heartbeat. */
   private void read(ImportedObject object, int sliceOffset, List<ByteBuffer> into)
       throws IOException {
     ImportSource used = sourceOf(object);
     try {
       sources.read(object, sliceOffset, into);
     } catch (ObjectStoreException e) {
-      if ((used != null && e.kind() != Kind.ACCESS_DENIED) || !hasChanged(object, used)) {
+      boolean mayBeOutdated = used == null || e.kind() == Kind.ACCESS_DENIED || isStale(e);
+      if (!mayBeOutdated || !hasChanged(object, used)) {
         throw e;
       }
       sources.read(object, sliceOffset, into);
@@ -89,11 +90,14 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
     ImportSource source = sourceOf(object);
     String message =
         source == null ? String.valueOf(failure.getMessage()) : describe(source, object, failure);
-    boolean isStale =
-        failure.kind() == Kind.CHANGED
-            || failure.kind() == Kind.NOT_FOUND
-            || failure.kind() == Kind.NO_SUCH_BUCKET;
-    return new ImportedReadException(slice, isStale, TerminalEscaper.escape(message), failure);
+    return new ImportedReadException(
+        slice, isStale(failure), TerminalEscaper.escape(message), failure);
+  }
+
+  private static boolean isStale(ObjectStoreException failure) {
+    return failure.kind() == Kind.CHANGED
+        || failure.kind() == Kind.NOT_FOUND
+        || failure.kind() == Kind.NO_SUCH_BUCKET;
   }
 
   private String describe(ImportSource source, ImportedObject object, ObjectStoreException why) {
@@ -112,7 +116,7 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
                   + " file's directory to remove the file")
               .formatted(url, refresh);
       case NO_SUCH_BUCKET ->
-          "the bucket of %s was deleted after the import: restore it, or remove the file"
+          "the bucket of %s was deleted after the import: restore it, move the source to a copy with `curvefs source set --new-bucket`, or remove the file"
               .formatted(url);
       case ACCESS_DENIED ->
           "cannot read %s: %s; `curvefs source set %s %s` replaces the source's keys"
