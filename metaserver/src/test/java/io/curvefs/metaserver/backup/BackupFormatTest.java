@@ -131,9 +131,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 5;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 6;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 5")
+        .hasMessageContaining("night.backup is a backup in format 6")
         .hasMessageContaining("newer one");
   }
 }
