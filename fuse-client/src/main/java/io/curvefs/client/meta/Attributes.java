@@ -135,6 +135,33 @@ public record Attributes(
         set);
   }
 
+  /** Returns these attributes with the length and the data version of an earlier content. */
+  public Attributes withContent(long earlierLength, long earlierDataVersion) {
+    return new Attributes(
+        id,
+        type,
+        mode,
+        uid,
+        gid,
+        nlink,
+        earlierLength,
+        atimeSeconds,
+        atimeNanos,
+        mtimeSeconds,
+        mtimeNanos,
+        ctimeSeconds,
+        ctimeNanos,
+        rdev,
+        symlinkTarget,
+        parent,
+        version,
+        earlierDataVersion,
+        allocated,
+        poolSet,
+        generation,
+        extras);
+  }
+
   private Attributes with(
       int newNlink,
       long newLength,

@@ -65,6 +65,7 @@ public final class MetaClient implements AutoCloseable {
   private final TreeView.Connection views;
   private final Duration operationTimeout;
   private final MountState state;
+  private final WallClock clock;
 
   private MetaClient(
       List<HostPort> servers,
@@ -75,6 +76,7 @@ public final class MetaClient implements AutoCloseable {
       MeterRegistry registry,
       MountState state) {
     this.state = state;
+    this.clock = clock;
     ClientCredentials credentials =
         ClientCredentials.of(
             Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
@@ -231,6 +233,10 @@ public final class MetaClient implements AutoCloseable {
     if (leaseRenewer != null) {
       leases.addListener(listener);
     }
+  }
+
+  WallClock clock() {
+    return clock;
   }
 
   LockReclaimer reclaimer() {

@@ -12,6 +12,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.WallClock;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -40,6 +41,12 @@ public final class MetadataCache {
    */
   private static final int CHANGE_BUCKETS = 1 << 16;
 
+  /** Exceeds the time after a change in which the leader grants no lease, plus clock skew. */
+  private static final long RECENT_CHANGE_SECONDS = 10;
+
+  private final boolean usesLeases;
+  private final WallClock clock;
+  private volatile long recentAttributeNanos;
   private final long attributeNanos;
   private final long entryNanos;
   private final long openNanos;
@@ -62,8 +69,15 @@ public final class MetadataCache {
    * @param leases if any are granted, they must report to {@link #endLease}
    * @param nanoTime the monotonic clock
    */
-  MetadataCache(MetaOptions options, MetadataReadLeaseTracker leases, LongSupplier nanoTime) {
+  MetadataCache(
+      MetaOptions options,
+      MetadataReadLeaseTracker leases,
+      LongSupplier nanoTime,
+      WallClock clock) {
+    this.usesLeases = options.leases();
+    this.clock = clock;
     this.attributeNanos = options.attributeTimeout().toNanos();
+    this.recentAttributeNanos = attributeNanos;
     this.entryNanos = options.entryTimeout().toNanos();
     this.openNanos = options.openCache().toNanos();
 
@@ -442,11 +456,13 @@ public final class MetadataCache {
       long requestSequence) {
     InodeId inode = attributes.id();
     CachedInode next = new CachedInode(attributes);
-    next.freshUntil = expiry.now() + attributeNanos;
-    next.listing = listing == null ? 0 : listing.id;
+    boolean awaitsLease = leased == null && attributes.isRegular() && awaitsLease(attributes);
+    long timeout = awaitsLease ? recentAttributeNanos : attributeNanos;
+    next.freshUntil = expiry.now() + timeout;
+    next.listing = listing == null || timeout < attributeNanos ? 0 : listing.id;
     next.requestSequence = requestSequence;
     next.cachedSequence = sequence.incrementAndGet();
-    if (chunks != null && mayCacheChunks(leased)) {
+    if (chunks != null && mayCacheChunks(leased) && !awaitsLease) {
       next.setChunks(chunksCodec, chunks.chunks, openNanos == 0 ? 0 : chunks.requestedAt);
     }
     return inodes.updateWithoutAdmission(
@@ -492,6 +508,21 @@ public final class MetadataCache {
         .build();
   }
 
+  /**
+   * Whether a file without a lease has changed so recently that a later request will get one. Such
+   * a file is likely to change again, and no recall would announce that, so long timeouts do not
+   * apply to it. A wrong clock only causes more requests, or ESTALE in place of the new content.
+   */
+  boolean awaitsLease(Attributes file) {
+    return usesLeases
+        && Math.abs(clock.now().getSeconds() - file.ctimeSeconds()) < RECENT_CHANGE_SECONDS;
+  }
+
+  /** Limits the attribute timeout of each file that {@linkplain #awaitsLease awaits a lease}. */
+  void limitTimeoutUntilLeased(long nanos) {
+    recentAttributeNanos = Math.min(attributeNanos, nanos);
+  }
+
   /** Whether a later open could use chunks that have this lease stamp. */
   boolean mayCacheChunks(MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     return leased != null || openNanos > 0;
@@ -532,7 +563,8 @@ public final class MetadataCache {
         ? new OpenedInode(
             known.attributes(file),
             known.chunks(chunksCodec),
-            isLeased ? now : known.chunksRequestedAt)
+            isLeased ? now : known.chunksRequestedAt,
+            isLeased)
         : null;
   }
 

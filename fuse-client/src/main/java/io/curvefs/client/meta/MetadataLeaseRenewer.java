@@ -139,6 +139,9 @@ final class MetadataLeaseRenewer implements AutoCloseable {
               } else {
                 reporter.onRecall(reply);
                 reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
+                if (reply.getForgetHasChange()) {
+                  reply.getForgetList().forEach(inode -> leases.announceChange(new InodeId(inode)));
+                }
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);
                   long end =

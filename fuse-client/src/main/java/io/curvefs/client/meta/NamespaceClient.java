@@ -27,6 +27,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -57,8 +58,9 @@ public final class NamespaceClient {
   private final Cache<InodeId, Attributes> removed;
 
   public NamespaceClient(MetaClient meta, MetaOptions options) {
-    this(meta, options, new MetadataCache(options, meta.leases(), System::nanoTime));
+    this(meta, options, new MetadataCache(options, meta.leases(), System::nanoTime, meta.clock()));
     meta.addLeaseListener(cache::endLease);
+    addChangeListener(cache::invalidateChunks);
   }
 
   /** Uses a cache that the caller has registered as a lease listener. */
@@ -535,6 +537,30 @@ public final class NamespaceClient {
             inode,
             mutation()
                 .setRemoveXattr(RemoveXattr.newBuilder().setInode(inode.value()).setName(name))));
+  }
+
+  /**
+   * Registers a listener for leased inodes that another mount is probably about to change. It must
+   * not block.
+   */
+  public void addChangeListener(Consumer<InodeId> listener) {
+    meta.leases().addChangeListener(listener);
+  }
+
+  /** See {@link MetadataCache#awaitsLease}. */
+  public boolean awaitsLease(Attributes file) {
+    return cache.awaitsLease(file) && leasedAttributes(file.id()) == null;
+  }
+
+  /** See {@link MetadataCache#limitTimeoutUntilLeased}. */
+  public void limitTimeoutUntilLeased(Duration timeout) {
+    cache.limitTimeoutUntilLeased(timeout.toNanos());
+  }
+
+  /** Makes the next open of a file, and the next use of its attributes, send a request. */
+  public void expire(InodeId file) {
+    cache.expire(file);
+    cache.invalidateChunks(file);
   }
 
   /** Invalidates all cached metadata that can be fetched again. */

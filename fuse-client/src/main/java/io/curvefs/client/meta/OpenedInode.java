@@ -8,5 +8,12 @@ import io.curvefs.proto.FileChunks;
  *
  * @param chunks the first chunks
  * @param requestedAt a monotonic time no later than the request for the chunks
+ * @param isVerified whether a response or a lease proves that the metadata was current at the open
  */
-public record OpenedInode(Attributes attributes, FileChunks chunks, long requestedAt) {}
+public record OpenedInode(
+    Attributes attributes, FileChunks chunks, long requestedAt, boolean isVerified) {
+  /** Creates the result of an open that the metaserver has answered. */
+  public OpenedInode(Attributes attributes, FileChunks chunks, long requestedAt) {
+    this(attributes, chunks, requestedAt, true);
+  }
+}

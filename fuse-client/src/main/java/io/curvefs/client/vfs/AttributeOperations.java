@@ -50,7 +50,7 @@ public final class AttributeOperations {
     Attributes attributes =
         inode.equals(options.root())
             ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
-            : namespace.attributes(inode);
+            : kernelCache.passthrough().apply(namespace.attributes(inode));
     kernelCache.recordAttributes(attributes);
     return attributes;
   }

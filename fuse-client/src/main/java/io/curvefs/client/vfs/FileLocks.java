@@ -111,6 +111,9 @@ public final class FileLocks implements AutoCloseable {
    * @param now the file's attributes when the lock was acquired; null if no lock was acquired
    */
   void grant(LockWaiter waiter, @Nullable Attributes now) {
+    if (now != null) {
+      files.onLocked(now.id());
+    }
     if (now == null || seen.isCurrent(now)) {
       waiter.granted();
       return;

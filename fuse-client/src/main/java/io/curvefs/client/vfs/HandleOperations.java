@@ -24,6 +24,7 @@ public final class HandleOperations {
   private final EntryOperations entries;
   private final FileLocks locks;
   private final KernelCacheTracker kernelCache;
+  private final StaleReadGuard staleReads;
   private final VfsOptions options;
 
   HandleOperations(
@@ -32,12 +33,14 @@ public final class HandleOperations {
       EntryOperations entries,
       FileLocks locks,
       KernelCacheTracker kernelCache,
+      StaleReadGuard staleReads,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
     this.entries = entries;
     this.locks = locks;
     this.kernelCache = kernelCache;
+    this.staleReads = staleReads;
     this.options = options;
   }
 
@@ -45,11 +48,13 @@ public final class HandleOperations {
    * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
    * (close-to-open).
    *
-   * @throws ErrorCodeException ESTALE if the kernel would append at a stale length; it then looks
-   *     the path up again and retries
+   * @throws ErrorCodeException ESTALE if the kernel would append at a stale length, or may have
+   *     cached a stale name; it then looks the path up again and retries
    */
   public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
-    if (access != OpenMode.READ) {
+    if (access == OpenMode.READ) {
+      staleReads.beforeOpen(inode);
+    } else {
       options.requireWritable();
     }
     OpenedInode opened =
@@ -62,9 +67,11 @@ public final class HandleOperations {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
+    Attributes reported = kernelCache.passthrough().apply(opened.attributes());
     long handle =
-        files.add(opened, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
-    KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(opened.attributes());
+        files.add(
+            opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
+    KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
@@ -74,6 +81,16 @@ public final class HandleOperations {
     kernelCache.refreshLength(open.data.inode(), open.version, invalidate);
   }
 
+  /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */
+  public void beginPassthrough(long handle) throws ErrorCodeException {
+    OpenFiles.FileHandle open = files.get(handle);
+    kernelCache.passthrough().add(open.data.inode(), open.length, open.version);
+  }
+
+  public void endPassthrough(InodeId inode) {
+    kernelCache.passthrough().remove(inode);
+  }
+
   /** Opens a file that a job in this process reads: no successor inherits the handle. */
   public long openInternal(InodeId inode) throws ErrorCodeException {
     return files.add(namespace.open(inode), HandleOwner.INTERNAL);
@@ -81,15 +98,11 @@ public final class HandleOperations {
 
   /** Opens a file that the kernel reads without an open request. */
   long openImplicitly(InodeId inode) throws ErrorCodeException {
-    OpenedInode opened;
     try {
-      opened = namespace.openCached(inode);
+      return files.add(namespace.openCached(inode), HandleOwner.INTERNAL);
     } catch (ErrorCodeException e) {
-      // The reader considers the file open, so ENOENT would make no sense.
-      throw e.errorCode() == ErrorCode.ENOENT ? new ErrorCodeException(ErrorCode.ESTALE) : e;
+      throw staleReads.onReadFailed(inode, e);
     }
-    kernelCache.recordAttributes(opened.attributes());
-    return files.add(opened, HandleOwner.INTERNAL);
   }
 
   /** Like {@link #createOpen}, for a job in this process: no successor inherits the handle. */

@@ -26,10 +26,12 @@ public final class KernelCacheTracker implements FileDataListener {
 
   private final Stripes<Object> lengthLocks = new Stripes<>(Object::new);
   private final OpenFileLengths lengths = new OpenFileLengths();
+  private final PassthroughVersions passthrough = new PassthroughVersions();
 
   private volatile @Nullable StalePageListener stalePageListener;
   private volatile boolean mayHaveUntrackedPages;
   private volatile Consumer<InodeId> attributeInvalidator = inode -> {};
+  private volatile Consumer<Attributes> replyListener = attributes -> {};
 
   /**
    * Creates a tracker, before the data path, which reports to it.
@@ -54,6 +56,20 @@ public final class KernelCacheTracker implements FileDataListener {
     stalePageListener = listener;
   }
 
+  boolean skipsOpens() {
+    return stalePageListener != null;
+  }
+
+  /** Sets the listener for {@link #recordAttributes}. */
+  void setReplyListener(Consumer<Attributes> listener) {
+    replyListener = listener;
+  }
+
+  /** Makes the kernel request a file's attributes before it next uses them. Does not block. */
+  void invalidateAttributes(InodeId inode) {
+    attributeInvalidator.accept(inode);
+  }
+
   void setAttributeInvalidator(Consumer<InodeId> invalidator) {
     attributeInvalidator = invalidator;
   }
@@ -70,6 +86,10 @@ public final class KernelCacheTracker implements FileDataListener {
     return lengths;
   }
 
+  PassthroughVersions passthrough() {
+    return passthrough;
+  }
+
   CachedVersions versionsOf(InodeId inode) {
     return orNothing(versions.get(inode));
   }
@@ -82,6 +102,8 @@ public final class KernelCacheTracker implements FileDataListener {
   private void onRemoval(InodeId inode, CachedVersions last) {
     if (last.pages != NONE) {
       notifyStale(inode);
+    } else if (skipsOpens()) {
+      invalidateAttributes(inode); // a read could no longer tell whether the length is stale
     }
   }
 
@@ -142,18 +164,25 @@ public final class KernelCacheTracker implements FileDataListener {
     if (stale[0]) {
       notifyStale(attributes.id());
     }
+    replyListener.accept(attributes);
   }
 
   /** Records that pages of a file are returned to the kernel without an open. */
   void recordUnopenedRead(Attributes attributes) {
+    boolean[] isUntracked = {false};
     versions.update(
         attributes.id(),
         s -> {
           CachedVersions before = orNothing(s);
+          isUntracked[0] = s == null;
+          long version = attributes.dataVersion();
           return before.pages != NONE
               ? null
-              : new CachedVersions(before.length, attributes.dataVersion());
+              : new CachedVersions(s == null ? version : before.length, version);
         });
+    if (isUntracked[0] && mayHaveUntrackedPages) {
+      notifyStale(attributes.id());
+    }
   }
 
   private static CachedVersions orNothing(@Nullable CachedVersions before) {
@@ -189,6 +218,16 @@ public final class KernelCacheTracker implements FileDataListener {
   boolean hasLength(Attributes attributes) {
     long cached = versionsOf(attributes.id()).length;
     return cached == attributes.dataVersion() || cached == unconfirmed(attributes.dataVersion());
+  }
+
+  /** Whether the kernel was last given a length or pages of a different data version. */
+  boolean hasOtherVersion(Attributes attributes) {
+    CachedVersions cached = versionsOf(attributes.id());
+    long version = attributes.dataVersion();
+    return (cached.pages != NONE && cached.pages != version)
+        || (cached.length != NONE
+            && cached.length != version
+            && cached.length != unconfirmed(version));
   }
 
   /**

@@ -142,7 +142,8 @@ public final class OpenDirectories {
       return listed;
     }
     try {
-      Attributes current = open.withUncommitted(() -> namespace.attributes(inode));
+      Attributes current =
+          kernelCache.passthrough().apply(open.withUncommitted(() -> namespace.attributes(inode)));
       return kernelCache.lengths().isExtended(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error

@@ -60,6 +60,9 @@ final class OpenFiles {
     /** Handles that have written to the file. */
     final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 
+    /** Handles whose version may have been outdated at their open; see {@link StaleReadGuard}. */
+    final Set<FileHandle> unverified = ConcurrentHashMap.newKeySet();
+
     /**
      * Generation of the file most recently opened with this inode id; see {@link
      * Attributes#generation}.
@@ -102,6 +105,9 @@ final class OpenFiles {
     /** The file's data version at open. Unknown for an inherited handle, which counts as used. */
     final long version;
 
+    /** The file's length at that version. */
+    final long length;
+
     private final SharedFileState file;
     private final int generation;
 
@@ -141,6 +147,7 @@ final class OpenFiles {
       this.data = file.data;
       this.stream = stream;
       this.version = opened.dataVersion();
+      this.length = opened.length();
       this.generation = opened.generation();
       this.failuresAtOpen = data.failures();
       this.saved = saved;
@@ -153,6 +160,7 @@ final class OpenFiles {
       this.data = file.data;
       this.stream = stream;
       this.version = 0;
+      this.length = 0;
       this.generation = saved.generation();
       this.failuresAtOpen = 0;
       this.saved = saved;
@@ -167,6 +175,15 @@ final class OpenFiles {
     /** Whether a program has opened the handle for writing. */
     boolean isWritable() {
       return saved != null && saved.isWritable();
+    }
+
+    boolean isUnverified() {
+      return file.unverified.contains(this);
+    }
+
+    /** Whether these attributes may show a change that preceded the open. */
+    boolean isOutdatedBy(Attributes now) {
+      return now.dataVersion() != version && isUnverified();
     }
 
     /** Returns true exactly once, for the first read. */
@@ -322,6 +339,18 @@ final class OpenFiles {
           dirty.onTruncated();
         }
         file.staleLength.onTruncated();
+        file.unverified.clear();
+      }
+    }
+  }
+
+  /** Lets all handles of a file read its later versions, which the holder of a lock expects. */
+  void onLocked(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState file = files.get(inode);
+      if (file != null) {
+        file.unverified.clear();
       }
     }
   }
@@ -379,7 +408,11 @@ final class OpenFiles {
 
   /** Creates a handle for a file that is already registered as open at the metaserver. */
   long add(OpenedInode opened, HandleOwner owner) {
-    Attributes attributes = opened.attributes();
+    return add(opened, opened.attributes(), owner);
+  }
+
+  /** Creates a handle for which the kernel gets these attributes in place of the opened ones. */
+  long add(OpenedInode opened, Attributes attributes, HandleOwner owner) {
     boolean writable = owner == HandleOwner.WRITER;
     SharedFileState shared = acquire(attributes.id(), attributes.generation(), writable);
     FileIo file = shared.data;
@@ -396,7 +429,13 @@ final class OpenFiles {
     if (saved != null) {
       shared.staleLength.onOpened(saved);
     }
-    handles.put(handle, new FileHandle(shared, file.stream(readAheadBytesMax), attributes, saved));
+    FileHandle added = new FileHandle(shared, file.stream(readAheadBytesMax), attributes, saved);
+    if (opened.isVerified() && added.version == opened.attributes().dataVersion()) {
+      shared.unverified.removeIf(earlier -> earlier.version == added.version);
+    } else if (owner == HandleOwner.READER && shared.dirty == null && !file.isDirty()) {
+      shared.unverified.add(added); // otherwise this mount's own commits change the version
+    }
+    handles.put(handle, added);
     return handle;
   }
 
@@ -528,6 +567,7 @@ final class OpenFiles {
       }
     } finally {
       released.file.writers.remove(released);
+      released.file.unverified.remove(released);
       boolean last = false;
       Map<InodeId, SharedFileState> files = stripes.of(inode);
       synchronized (files) {

@@ -24,6 +24,7 @@ public final class ReadOperations {
   private final ImplicitlyOpenedFiles unopened;
   private final SiblingReadAhead siblings;
   private final KernelCacheTracker kernelCache;
+  private final StaleReadGuard staleReads;
   private final VfsOptions options;
 
   ReadOperations(
@@ -32,12 +33,14 @@ public final class ReadOperations {
       ImplicitlyOpenedFiles unopened,
       SiblingReadAhead siblings,
       KernelCacheTracker kernelCache,
+      StaleReadGuard staleReads,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
     this.unopened = unopened;
     this.siblings = siblings;
     this.kernelCache = kernelCache;
+    this.staleReads = staleReads;
     this.options = options;
   }
 
@@ -45,6 +48,7 @@ public final class ReadOperations {
    * Reads from an open file.
    *
    * @return the number of bytes read into dst; a short read occurs only at the end of the file
+   * @throws ErrorCodeException ESTALE; see {@link StaleReadGuard}
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
@@ -52,15 +56,32 @@ public final class ReadOperations {
       siblings.onRead(open.data.inode(), open.data::isCold);
     }
     int start = dst.position();
-    int count = open.data.read(open.stream, offset, dst, lastKnown(open));
+    Attributes before = lastKnown(open);
+    int count;
+    try {
+      count = open.data.read(open.stream, offset, dst, before);
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(open.data.inode(), e);
+    }
     // The read may have met a truncate or a loss, and taken the missing data for a hole.
     count = (int) Math.min(count, Math.max(0, lastKnown(open).length() - offset));
     dst.position(start + count);
     return count;
   }
 
+  /** Fails if the handle must not read that version. A read may learn of one, so call it after. */
   private Attributes lastKnown(OpenFiles.FileHandle open) throws ErrorCodeException {
-    return open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
+    Attributes known = open.data.withUncommitted(() -> lastCommitted(open.data.inode()));
+    staleReads.check(open, known);
+    return known;
+  }
+
+  private Attributes lastCommitted(InodeId inode) throws ErrorCodeException {
+    try {
+      return namespace.lastKnown(inode);
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(inode, e);
+    }
   }
 
   /**
@@ -97,7 +118,21 @@ public final class ReadOperations {
     if (offset == 0 || length < BORROWED_BYTES_MIN) {
       return null;
     }
-    return open.data.borrow(open.stream, offset, length, namespace.lastKnown(open.data.inode()));
+    InodeId inode = open.data.inode();
+    PagedBytesRange range;
+    try {
+      range = open.data.borrow(open.stream, offset, length, namespace.lastKnown(inode));
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(inode, e);
+    }
+    if (range != null && open.isUnverified()) {
+      Attributes after = namespace.lastCached(inode);
+      if (after == null || open.isOutdatedBy(after)) {
+        range.close();
+        return null;
+      }
+    }
+    return range;
   }
 
   /**
@@ -107,8 +142,9 @@ public final class ReadOperations {
    */
   public @Nullable CachedPlainFile localCopy(long handle) {
     try {
-      FileIo file = files.get(handle).data;
-      return file.localCopy(namespace.lastKnown(file.inode()));
+      OpenFiles.FileHandle open = files.get(handle);
+      CachedPlainFile copy = open.data.localCopy(lastKnown(open));
+      return lastKnown(open).dataVersion() == open.version ? copy : null;
     } catch (ErrorCodeException e) {
       return null; // subsequent reads report the error
     }
@@ -125,9 +161,13 @@ public final class ReadOperations {
     boolean reachedEnd = true;
     ImplicitlyOpenedFiles.ImplicitHandle use = unopened.begin(inode);
     try {
-      kernelCache.recordUnopenedRead(namespace.lastKnown(inode));
+      Attributes before = lastCommitted(inode);
+      staleReads.checkUnopened(before);
+      kernelCache.recordUnopenedRead(before);
       int count = read(use.handle(), offset, dst);
-      reachedEnd = count < room || offset + count >= namespace.lastKnown(inode).length();
+      Attributes after = lastCommitted(inode);
+      staleReads.checkUnopened(after);
+      reachedEnd = count < room || offset + count >= after.length();
       return count;
     } finally {
       unopened.end(use, reachedEnd);

@@ -33,6 +33,7 @@ public final class Vfs {
   private final FileLocks locks;
   private final QuotaEnforcer quotas;
   private final KernelCacheTracker kernelCache;
+  private final StaleReadGuard staleReads;
   private final XattrHandler xattrs;
   private final VfsOptions options;
 
@@ -57,9 +58,12 @@ public final class Vfs {
     this.paths = new NameResolver(namespace, attributes::get, siblings.directories(), nodes);
     this.entries = new EntryOperations(namespace, paths, files, quotas, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
-    this.handles = new HandleOperations(namespace, files, entries, locks, kernelCache, options);
+    this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
+    this.handles =
+        new HandleOperations(namespace, files, entries, locks, kernelCache, staleReads, options);
     ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);
-    this.reads = new ReadOperations(namespace, files, unopened, siblings, kernelCache, options);
+    this.reads =
+        new ReadOperations(namespace, files, unopened, siblings, kernelCache, staleReads, options);
     this.writes = new WriteOperations(namespace, files, quotas, locks);
     this.clones = new FileCloner(namespace, files, quotas, kernelCache);
     this.trees = new TreeSupport(namespace, files, quotas, clones);
@@ -84,9 +88,10 @@ public final class Vfs {
    */
   public void setStalePageListener(StalePageListener listener) {
     kernelCache.setStalePageListener(listener);
+    new KernelAttributeExpirer(namespace, kernelCache).start();
   }
 
-  /** Sets what invalidates the kernel's attributes of a file that lost data. It must not block. */
+  /** Sets what invalidates the kernel's attributes of a file. It must not block. */
   public void setAttributeInvalidator(Consumer<InodeId> invalidator) {
     kernelCache.setAttributeInvalidator(invalidator);
   }
@@ -139,6 +144,10 @@ public final class Vfs {
 
   public ReadOperations reads() {
     return reads;
+  }
+
+  public StaleReadGuard staleReads() {
+    return staleReads;
   }
 
   public WriteOperations writes() {

@@ -18,6 +18,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ImportedFiles;
 import java.time.Duration;
 import java.util.Collection;
@@ -46,7 +47,7 @@ final class CacheFixture {
             files,
             true,
             null);
-    cache = new MetadataCache(options, leases, () -> now);
+    cache = new MetadataCache(options, leases, () -> now, WallClock.SYSTEM);
     names = cache.directories();
     leases.addListener(cache::endLease);
     leases.useSession(SESSION);

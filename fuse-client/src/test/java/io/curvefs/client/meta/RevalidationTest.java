@@ -87,7 +87,8 @@ class RevalidationTest {
     String fileSystem = "fs" + ++fileSystems;
     cluster.createFileSystem(fileSystem);
     meta = cluster.connect(fileSystem, LEASES_ONLY, registry);
-    MetadataCache cache = new MetadataCache(LEASES_ONLY, meta.leases(), System::nanoTime);
+    MetadataCache cache =
+        new MetadataCache(LEASES_ONLY, meta.leases(), System::nanoTime, meta.clock());
     meta.addLeaseListener(
         (inode, isRecall) -> {
           if (!isDisconnected) {

@@ -24,6 +24,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.UnaryOperator;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -304,7 +305,7 @@ class OpenCacheVfsTest {
   }
 
   @Test
-  void pages_of_an_older_version_are_stale_when_only_the_next_read_brings_the_news()
+  void a_read_that_finds_a_newer_version_than_the_pages_fails_until_the_next_open()
       throws IOException {
     InodeId inode = write(other, root, "one");
     List<InodeId> stale = new ArrayList<>();
@@ -312,8 +313,46 @@ class OpenCacheVfsTest {
     asking.vfs.setStalePageListener(stale::add);
     readUnopened(asking, inode, 100);
     overwrite(other, inode, "TWO");
-    assertThat(readUnopened(asking, inode, 100)).isEqualTo("TWO");
+    assertStale(() -> readUnopened(asking, inode, 100));
+    assertStale(() -> readUnopened(asking, inode, 100));
+
+    asking.vfs.attributes().get(inode);
     assertThat(stale).containsExactly(inode);
+    assertThat(readUnopened(asking, inode, 100)).isEqualTo("TWO");
     asking.close();
+  }
+
+  private static void assertStale(ThrowingCallable call) {
+    assertThatThrownBy(call)
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ESTALE));
+  }
+
+  @Test
+  void a_cached_open_fails_if_the_file_has_changed_when_its_metadata_is_evicted()
+      throws IOException {
+    InodeId inode = knownAndClosed("one");
+    overwrite(other, inode, "TWO and more");
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
+    assertThat(read(mount, handle)).isEqualTo("one");
+
+    mount.namespace.invalidateAll();
+    assertStale(() -> read(mount, handle));
+    assertStale(() -> mount.vfs.staleReads().beforeAttributes(handle));
+    assertThat(read(mount, inode)).isEqualTo("TWO and more");
+    assertStale(() -> read(mount, handle));
+    mount.vfs.handles().release(handle);
+  }
+
+  @Test
+  void a_cached_open_survives_eviction_and_sees_the_writes_of_its_own_mount() throws IOException {
+    InodeId inode = knownAndClosed("one");
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
+    mount.namespace.invalidateAll();
+    assertThat(read(mount, handle)).isEqualTo("one");
+
+    overwrite(mount, inode, "TWO");
+    assertThat(read(mount, handle)).isEqualTo("TWO");
+    mount.vfs.handles().release(handle);
   }
 }

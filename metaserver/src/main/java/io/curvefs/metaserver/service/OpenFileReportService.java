@@ -128,6 +128,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                   reply.addLosingName(inode.value());
                 }
               }
+              reply.setForgetHasChange(forget.hasChange());
               return CompletableFuture.completedFuture(
                   reply.setForgetNumber(forget.number()).build());
             });

@@ -89,8 +89,9 @@ public final class InodeLeaseTable {
   @GuardedBy("this")
   private final Map<FileKey, LeaseRecall> recalling = new HashMap<>();
 
+  /** The range that is being recalled because the table is full. */
   @GuardedBy("this")
-  private boolean isEvicting;
+  private @Nullable RangeKey evicting;
 
   @GuardedBy("this")
   private final LeaseConflictTracker changes;
@@ -356,11 +357,11 @@ public final class InodeLeaseTable {
     int fileSystem;
     List<InodeId> inodes;
     synchronized (this) {
-      if (ranges.size() < rangesMax || isEvicting) {
+      if (ranges.size() < rangesMax || evicting != null) {
         return;
       }
-      isEvicting = true;
       Map.Entry<RangeKey, InodeRangeLeaseHolders> oldest = ranges.entrySet().iterator().next();
+      evicting = oldest.getKey();
       long first = oldest.getKey().number << InodeRangeLeaseHolders.BITS;
       fileSystem = oldest.getKey().fileSystem;
       inodes =
@@ -377,7 +378,7 @@ public final class InodeLeaseTable {
             () -> {
               change.end();
               synchronized (this) {
-                isEvicting = false;
+                evicting = null;
               }
             });
   }
@@ -392,14 +393,15 @@ public final class InodeLeaseTable {
    * The inodes that a session must invalidate.
    *
    * @param number the recall number to pass to {@link #acknowledgeRecall}
+   * @param hasChange whether a mutation caused one of the recalls, rather than a full table
    */
-  public record PendingRecalls(List<InodeId> inodes, long number) {}
+  public record PendingRecalls(List<InodeId> inodes, long number, boolean hasChange) {}
 
   /** Returns all recalls that the session has not acknowledged. */
   public synchronized PendingRecalls pendingRecalls(SessionId session) {
     LeaseHolder holder = holders.get(session);
     if (holder == null || holder.recalls.isEmpty()) {
-      return new PendingRecalls(List.of(), 0);
+      return new PendingRecalls(List.of(), 0, false);
     }
     List<InodeId> inodes =
         holder.recalls.stream()
@@ -407,7 +409,12 @@ public final class InodeLeaseTable {
             .map(FileKey::inode)
             .distinct()
             .toList();
-    return new PendingRecalls(inodes, holder.recalls.getLast().number);
+    RangeKey evicted = evicting;
+    boolean hasChange =
+        holder.recalls.stream()
+            .flatMap(recall -> recall.files.stream())
+            .anyMatch(file -> !RangeKey.of(file).equals(evicted));
+    return new PendingRecalls(inodes, holder.recalls.getLast().number, hasChange);
   }
 
   /**

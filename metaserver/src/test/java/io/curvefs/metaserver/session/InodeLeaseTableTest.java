@@ -261,8 +261,12 @@ class InodeLeaseTableTest {
 
     InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
     assertThat(forget.inodes()).containsExactly(files.get(0));
+    assertThat(forget.hasChange()).isFalse();
     leases.acknowledgeRecall(ONE, forget.number());
     assertThat(refused(ONE, List.of(late))).isEmpty();
+
+    assertThat(leases.begin(FILE_SYSTEM, List.of(late)).recalled()).isNotDone();
+    assertThat(leases.pendingRecalls(ONE).hasChange()).isTrue();
   }
 
   @Test

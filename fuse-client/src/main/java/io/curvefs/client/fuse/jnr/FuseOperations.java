@@ -153,7 +153,16 @@ final class FuseOperations {
   // ---- attributes ----
 
   private void getattr(long request, long inode, long fileInfo) throws IOException {
+    boolean isForRead = fileInfo != 0;
+    if (noOpen) {
+      vfs.staleReads().beforeUnopenedAttributes(requests.inode(inode), isForRead);
+    } else if (isForRead) {
+      vfs.staleReads().beforeAttributes(FuseReplies.handle(fileInfo));
+    }
     Attributes found = vfs.attributes().get(requests.inode(inode));
+    if (noOpen && !isForRead) {
+      vfs.staleReads().rejectIfRemoved(found);
+    }
     beforeReply(found);
     replies.attributes(request, found);
   }
@@ -256,6 +265,9 @@ final class FuseOperations {
             ? 0
             : passthroughFiles.open(inode, () -> vfs.reads().localCopy(handle));
     try {
+      if (local > 0) {
+        vfs.handles().beginPassthrough(handle);
+      }
       if (opened.lengthChanged()) {
         vfs.handles().refreshLength(handle, () -> invalidateAttributes.accept(inode));
       }
@@ -399,8 +411,8 @@ final class FuseOperations {
   }
 
   private void close(long inode, long handle) throws IOException {
-    if (passthroughFiles != null) {
-      passthroughFiles.close(inode);
+    if (passthroughFiles != null && passthroughFiles.close(inode)) {
+      vfs.handles().endPassthrough(requests.inode(inode));
     }
     vfs.handles().release(handle);
   }

@@ -153,18 +153,20 @@ final class PassthroughFiles {
     return registered;
   }
 
-  void close(long inode) {
-    inodes.computeIfPresent(
-        inode,
-        (id, opens) -> {
-          if (opens.count > 1) {
-            return opens.plus(-1);
-          }
-          if (opens.saved != null) {
-            release(opens.saved);
-          }
-          return null;
-        });
+  /** Returns whether that was the last open of the inode. */
+  boolean close(long inode) {
+    return inodes.computeIfPresent(
+            inode,
+            (id, opens) -> {
+              if (opens.count > 1) {
+                return opens.plus(-1);
+              }
+              if (opens.saved != null) {
+                release(opens.saved);
+              }
+              return null;
+            })
+        == null;
   }
 
   /**

@@ -15,6 +15,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -70,6 +71,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
   private int lastEpoch;
 
   private final List<LeaseListener> listeners = new CopyOnWriteArrayList<>();
+  private final List<Consumer<InodeId>> changeListeners = new CopyOnWriteArrayList<>();
 
   /** The newest lease of each group, which may have expired. */
   @GuardedBy("this")
@@ -243,6 +245,19 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   public void addListener(LeaseListener listener) {
     listeners.add(listener);
+  }
+
+  /** Registers a listener for {@link #announceChange}. It must not block. */
+  public void addChangeListener(Consumer<InodeId> listener) {
+    changeListeners.add(listener);
+  }
+
+  /**
+   * Reports that an inode was recalled because it, or a neighbour, is about to change. Caches that
+   * outlast a lease drop it then, but not when the leader has merely run out of room.
+   */
+  public void announceChange(InodeId inode) {
+    changeListeners.forEach(listener -> listener.accept(inode));
   }
 
   /**
