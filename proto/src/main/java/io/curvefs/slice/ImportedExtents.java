@@ -1,6 +1,7 @@
 package io.curvefs.slice;
 
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.IndexedChunk;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -44,6 +45,13 @@ public final class ImportedExtents {
         .filter(Extent::hasImported)
         .mapToLong(Extent::getLength)
         .sum();
+  }
+
+  /** Whether any byte of some chunks is read from an import source. */
+  public static boolean areVisibleIn(List<IndexedChunk> chunks) {
+    return chunks.stream()
+        .map(chunk -> chunk.getChunk().getExtentsList())
+        .anyMatch(all -> all.stream().anyMatch(Extent::hasImported) && visibleBytes(all) > 0);
   }
 
   private static Extent hole(Extent range) {

@@ -8,10 +8,12 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedContent;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReplacedImport;
+import java.util.Optional;
 
 /** Describes an object of an import source as a file, and compares the two on a later import. */
 public final class ImportedFiles {
@@ -116,6 +118,30 @@ public final class ImportedFiles {
                 .setSliceLength(length)
                 .setImported(index == 0 ? object : object.toBuilder().setOffset(offset).build()))
         .build();
+  }
+
+  /**
+   * The inverse of {@link #chunk}: returns the object, with offset 0, if the chunk has exactly the
+   * bytes that the object has at the chunk's position.
+   */
+  public static Optional<ImportedObject> objectOf(IndexedChunk chunk) {
+    long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;
+    ImportedObject whole = null;
+    int end = 0;
+    for (Extent piece : VisibleExtents.of(chunk.getChunk().getExtentsList()).flattened()) {
+      ImportedObject object = piece.getImported().toBuilder().clearOffset().build();
+      if (!piece.hasImported()
+          || piece.getChunkOffset() != end
+          || piece.getImported().getOffset() + piece.getSliceOffset() != base + end
+          || (whole != null && !whole.equals(object))) {
+        return Optional.empty();
+      }
+      whole = object;
+      end += piece.getLength();
+    }
+    return whole != null && end == Math.min(ChunkLayout.CHUNK_BYTES, whole.getSize() - base)
+        ? Optional.of(whole)
+        : Optional.empty();
   }
 
   /** Estimates the bytes that a metaserver writes for an entry, for sizing batches. */

@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
       "Copy a file or directory tree without copying its data. Works within a mount of"
           + " a file system that is stored in a bucket.",
       "The clone shares the original's objects; either can be changed or deleted"
-          + " without affecting the other.",
+          + " without affecting the other. Clones of imported files still need their source objects.",
       "Links, special files, modes, times, extended attributes and ACLs are preserved,"
           + " and owners if you have permission to set them. A clone is not a snapshot: each"
           + " file is cloned in its state at that moment.",

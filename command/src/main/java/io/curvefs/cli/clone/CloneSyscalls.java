@@ -1,6 +1,7 @@
 package io.curvefs.cli.clone;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
@@ -54,6 +55,7 @@ final class CloneSyscalls {
       long length = 0;
       try {
         require(LIBC.fsync(from), original); // only committed data can be shared
+        ImportedDataXattrs.allowSharing(copy);
         long bytes;
         do {
           long[] offset = {length};

@@ -36,6 +36,12 @@ record CloneTotals(Map<String, Long> counts) {
         count(CloneCounts.OTHERS),
         (System.nanoTime() - begunNanos) / 1e9,
         skipped == 0 ? "" : "; " + skipped + " skipped");
+    if (count(CloneCounts.IMPORTED_FILES) > 0) {
+      System.err.printf(
+          "curvefs: %d cloned files share imported data, and become unreadable if their source objects"
+              + " are deleted or replaced: 'curvefs compact --materialize DST' copies the data%n",
+          count(CloneCounts.IMPORTED_FILES));
+    }
     return skipped == 0 ? 0 : 1;
   }
 }

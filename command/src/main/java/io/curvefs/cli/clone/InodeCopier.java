@@ -1,5 +1,6 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.tree.CloneCounts;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
@@ -44,6 +45,7 @@ final class InodeCopier {
       int mode = isHidden ? OWNER_ONLY | (status.permissions() & 0777) : OWNER_ONLY;
       count(CloneCounts.BYTES, CloneSyscalls.cloneFile(original, copy, mode));
       count(CloneCounts.FILES, 1);
+      count(CloneCounts.IMPORTED_FILES, ImportedDataXattrs.hasImportedData(copy) ? 1 : 0);
     } else if (status.isSymlink()) {
       Files.createSymbolicLink(copy, Files.readSymbolicLink(original));
       count(CloneCounts.OTHERS, 1);

@@ -1,6 +1,7 @@
 package io.curvefs.cli.copy;
 
 import io.curvefs.cli.support.NioExceptionMessages;
+import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.tree.CopyRules;
 import io.curvefs.client.tree.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
@@ -93,7 +94,8 @@ final class DirectorySource implements CopySource {
     try {
       return found.copy() != null
           && found.entry().getInode().getMtime().getSeconds() >= REAL_MTIME_SECONDS_MIN
-          && CopyRules.isUnchanged(found.entry().getInode(), LocalInode.of(found.copy()).inode());
+          && CopyRules.isUnchanged(found.entry().getInode(), LocalInode.of(found.copy()).inode())
+          && !ImportedDataXattrs.hasImportedData(found.copy());
     } catch (IOException e) {
       return false;
     }

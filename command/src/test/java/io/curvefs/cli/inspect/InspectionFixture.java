@@ -267,11 +267,9 @@ public abstract class InspectionFixture {
   }
 
   protected InodeId cloneTo(InodeId original, InodeId parent, String name) throws IOException {
-    long from = vfs.handles().open(original, OpenMode.READ).handle();
     long to = vfs.handles().createOpen(CALLER, parent, name(name), 0644).handle();
     InodeId copy = vfs.handles().inodeOf(to);
-    assertThat(vfs.clones().copy(from, 0, to, 0, Integer.MAX_VALUE)).isPositive();
-    vfs.handles().release(from);
+    assertThat(vfs.trees().cloneRange(original, copy, 0, Integer.MAX_VALUE)).isPositive();
     vfs.handles().release(to);
     return copy;
   }

@@ -2,6 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.cli.clone.PerFileClone;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
@@ -366,5 +367,46 @@ class ImportTest {
     bucket.delete("set/d/b.png");
     run("--delete", "--exclude=*", "--include=d/*", "--exclude=*g", "--include=*.png").ok();
     assertThat(Shell.bash(destination, "echo d/*")).isEqualTo("d/a.jpg d/c.txt\n");
+  }
+
+  @Test
+  void copies_outlive_the_source_and_clones_say_that_they_need_it() throws IOException {
+    bucket.put("set/plain", "plain");
+    bucket.put("set/edited", "edited");
+    Path top = destination;
+    destination = top.resolve("set");
+    importWithKeys().ok();
+    Shell.bash(top, "printf E | dd of=set/edited conv=notrunc status=none; echo own > set/own");
+    InProcessCommand.curvefs("snapshot", "create", destination, "v1").ok();
+
+    for (String clone : List.of("clone", "recopied", "from-archive")) {
+      assertThat(InProcessCommand.curvefs("clone", destination, top.resolve(clone)).ok().err())
+          .contains("2 cloned files share imported data");
+    }
+    assertThat(new PerFileClone(destination, top.resolve("per-file"), 2).run()).isZero();
+    Shell.bash(
+        top,
+        "cp -r set cp; cp -r clone cp-of-clone; cp -r set.snapshots/v1 cp-of-snapshot;"
+            + " tar cf set.tar --format=pax -C set .");
+    InProcessCommand.curvefs("copy", destination, top.resolve("copy")).ok();
+    InProcessCommand.curvefs("copy", destination, top.resolve("recopied")).ok();
+    InProcessCommand.curvefs("copy", top.resolve("set.tar"), top.resolve("from-archive")).ok();
+
+    assertThat(importedBytes(top.resolve("per-file"))).isEqualTo(10);
+    assertThat(InProcessCommand.curvefs("clone", top.resolve("cp"), top.resolve("own")).ok().err())
+        .doesNotContain("imported");
+    bucket.delete("set/plain");
+    bucket.delete("set/edited");
+    for (String copy :
+        List.of("cp", "cp-of-clone", "cp-of-snapshot", "copy", "recopied", "from-archive")) {
+      assertThat(importedBytes(top.resolve(copy))).as(copy).isZero();
+      assertThat(Shell.bash(top.resolve(copy), "cat edited plain")).isEqualTo("Editedplain");
+    }
+  }
+
+  private static long importedBytes(Path tree) {
+    return json(InProcessCommand.curvefs("summary", tree, "--json").ok())
+        .get("imported_bytes")
+        .asLong();
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -13,6 +14,7 @@ import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ImportedExtents;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -326,15 +328,25 @@ final class CloneBatch {
     }
   }
 
-  private void done(PlannedCopy copy, long length) {
+  private void done(PlannedCopy copy, long length) throws ErrorCodeException {
     if (copy.template.entry().getInode().getType() == FileType.REGULAR) {
       job.count(CloneCounts.FILES, 1);
       job.count(CloneCounts.BYTES, length);
+      if (mode.isLive() && hasImportedData(copy)) {
+        job.count(CloneCounts.IMPORTED_FILES, 1);
+      }
     } else {
       job.count(CloneCounts.OTHERS, 1);
     }
     copy.template.countLosses(job);
     publish(copy.entry, copy.entry.copy);
+  }
+
+  private boolean hasImportedData(PlannedCopy copy) throws ErrorCodeException {
+    return copy.template.source().getChunksOmitted()
+        ? new ImportedDataReader(mode.destination().meta())
+            .hasImportedData(Objects.requireNonNull(copy.entry.copy))
+        : ImportedExtents.areVisibleIn(copy.template.entry().getChunksList());
   }
 
   /** Tells the other names of a file its copy. Only the first call has an effect. */

@@ -18,5 +18,8 @@ public final class CloneCounts {
   /** Extended attributes that the caller is not permitted to read or set. */
   public static final String ATTRIBUTES_LOST = "attributes_lost";
 
+  /** Files that read some or all of their data from an import source, as their originals do. */
+  public static final String IMPORTED_FILES = "imported_files";
+
   private CloneCounts() {}
 }

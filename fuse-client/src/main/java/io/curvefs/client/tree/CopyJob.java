@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
@@ -154,6 +155,12 @@ public final class CopyJob {
     Inode permitted = ownership.of(source, parent.attributes());
     Inode wanted = CopyRules.hasSamePermissions(source, present) ? source : permitted;
     if (!CopyRules.isUnchanged(wanted, present)) {
+      return false;
+    }
+    // A file that needs an import source is not a copy. For an unchanged entry, the command
+    // checked.
+    if (CopyStreamWriter.hasData(entry)
+        && new ImportedDataReader(copy.namespace.meta()).hasImportedData(existing.id())) {
       return false;
     }
     if (!request.getCompare() || !CopyStreamWriter.hasData(entry)) {

@@ -40,6 +40,12 @@ public interface ControlXattrs {
   /** Like {@link #ACTIVITY}, and counts the descendants of the caller's parent separately. */
   String ACTIVITY_OF_SIBLINGS = ACTIVITY + ".siblings";
 
+  /** Exists, with an empty value, on a file that reads any of its bytes from an import source. */
+  String HAS_IMPORTED = PREFIX + "clone.has_imported";
+
+  /** Setting it lets copy_file_range(2) share imported data with a file, until that is closed. */
+  String SHARE_IMPORTED = PREFIX + "clone.share_imported";
+
   /** The credentials of the calling process. Valid only until the call returns. */
   interface CallerCredentials {
     /** The uid and gid of a caller that a mount with the option idmap cannot identify. */

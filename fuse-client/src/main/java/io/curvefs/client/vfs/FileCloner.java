@@ -26,7 +26,11 @@ import java.util.Set;
  * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
  * objects and no data is copied. It marks the source's chunks as shared, commits their extents to
  * the copy, and then rereads the source. The objects are known not to have been deleted in between
- * only if the source still references them. Thread-safe.
+ * only if the source still references them.
+ *
+ * <p>The owner of an import source can delete its objects at any time, so copy_file_range(2) shares
+ * no imported data: the kernel then copies the range. Only {@code curvefs clone} shares it.
+ * Thread-safe.
  */
 public final class FileCloner {
   /** The limit for one call: 1 GiB. */
@@ -64,20 +68,22 @@ public final class FileCloner {
         copy.isInBucket() && namespace.meta().supportsExtendedFeatures() && offset == copyOffset);
     require(!original.isDirty() && !copy.isDirty());
     open.throwIfDataDropped();
-    return copy(original.inode(), copy, offset, bytesMax);
+    return copy(original.inode(), copy, offset, bytesMax, open.sharesImportedData());
   }
 
   /** Like {@link #copy(long, long, long, long, long)}, for files without uncommitted data. */
-  long copy(InodeId original, FileIo copy, long offset, long bytesMax) throws IOException {
+  long copy(InodeId original, FileIo copy, long offset, long bytesMax, boolean sharesImported)
+      throws IOException {
     Attributes before = namespace.lastKnown(copy.inode());
     require(before.length() <= offset);
 
     int first = ChunkLayout.chunkIndex(offset);
-    ReadReply chunks = sharedChunks(original, first);
-    long end =
-        Math.min(
-            Math.min(offset + bytesMax, chunks.getInodes(0).getLength()),
-            ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
+    long limit = Math.min(offset + bytesMax, ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
+    ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
+    require(sharesImported || !hasImportedData(chunks, offset, limit)); // before marking anything
+    chunks = share(original, first, chunks);
+    require(sharesImported || !hasImportedData(chunks, offset, limit));
+    long end = Math.min(limit, chunks.getInodes(0).getLength());
     if (end <= offset) {
       return 0;
     }
@@ -115,8 +121,16 @@ public final class FileCloner {
     }
   }
 
-  private ReadReply sharedChunks(InodeId original, int first) throws ErrorCodeException {
-    ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
+  private static boolean hasImportedData(ReadReply chunks, long begin, long end) {
+    return begin < end
+        && commit(chunks, begin, end).getChunksList().stream()
+            .flatMap(chunk -> chunk.getExtentsList().stream())
+            .anyMatch(Extent::hasImported);
+  }
+
+  /** Marks chunks as shared, and returns them as they are afterwards. */
+  private ReadReply share(InodeId original, int first, ReadReply read) throws ErrorCodeException {
+    ReadReply chunks = read;
     Set<Long> smallSlices = InlineBlockDrain.candidates(chunks.getChunksList());
     if (!smallSlices.isEmpty()) {
       requireUploaded(original, chunks);

@@ -75,6 +75,9 @@ final class OpenFiles {
     /** Null until the file is opened for writing. Set under the lock of its stripe. */
     volatile @Nullable DirtyFileRecord dirty;
 
+    /** See {@link ControlXattrs#SHARE_IMPORTED}. A new worker forgets it, and copies the data. */
+    volatile boolean sharesImportedData;
+
     final StaleLengthGuard staleLength = new StaleLengthGuard();
     final ReadWriteRaceDetector races = new ReadWriteRaceDetector();
 
@@ -184,6 +187,10 @@ final class OpenFiles {
     /** Whether these attributes may show a change that preceded the open. */
     boolean isOutdatedBy(Attributes now) {
       return now.dataVersion() != version && isUnverified();
+    }
+
+    boolean sharesImportedData() {
+      return file.sharesImportedData;
     }
 
     /** Returns true exactly once, for the first read. */
@@ -475,6 +482,17 @@ final class OpenFiles {
    */
   @Nullable FileIo find(InodeId inode) {
     return data.find(inode);
+  }
+
+  /** See {@link ControlXattrs#SHARE_IMPORTED}. Has no effect unless the file is open. */
+  void shareImportedData(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState shared = files.get(inode);
+      if (shared != null) {
+        shared.sharesImportedData = true;
+      }
+    }
   }
 
   /** Blocks until the data that this mount wrote to a file is visible to other mounts. */

@@ -124,12 +124,12 @@ public final class TreeSupport {
   }
 
   /**
-   * Clones up to 1 GiB of a file into a copy that ends at the offset.
+   * Clones up to 1 GiB of a file into a copy that ends at the offset. Shares imported data too.
    *
    * @return the number of bytes cloned; 0 at the end of the source
    * @throws ErrorCodeException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
    */
   public long cloneRange(InodeId source, InodeId copy, long offset, long end) throws IOException {
-    return files.withContent(copy, file -> clones.copy(source, file, offset, end - offset));
+    return files.withContent(copy, file -> clones.copy(source, file, offset, end - offset, true));
   }
 }

@@ -69,7 +69,7 @@ public final class Vfs {
     this.trees = new TreeSupport(namespace, files, quotas, clones);
     this.xattrs =
         new XattrHandler(
-            namespace, control, new AclXattrs(namespace, files, attributes::set), options);
+            namespace, files, control, new AclXattrs(namespace, files, attributes::set), options);
     this.options = options;
     this.directories = new OpenDirectories(namespace, siblings, files, kernelCache, options.root());
     this.space = new SparseFileOperations(namespace, files, quotas, kernelCache, options);

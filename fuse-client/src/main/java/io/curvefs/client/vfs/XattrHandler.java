@@ -2,11 +2,13 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
@@ -24,15 +26,26 @@ public final class XattrHandler {
   /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
+  private static final ByteString HAS_IMPORTED =
+      ByteString.copyFromUtf8(ControlXattrs.HAS_IMPORTED);
+  private static final ByteString SHARE_IMPORTED =
+      ByteString.copyFromUtf8(ControlXattrs.SHARE_IMPORTED);
+
   private final NamespaceClient namespace;
+  private final OpenFiles files;
   private final ControlXattrs control;
   private final AclXattrs aclXattrs;
   private final VfsOptions options;
 
   XattrHandler(
-      NamespaceClient namespace, ControlXattrs control, AclXattrs aclXattrs, VfsOptions options) {
+      NamespaceClient namespace,
+      OpenFiles files,
+      ControlXattrs control,
+      AclXattrs aclXattrs,
+      VfsOptions options) {
     this.aclXattrs = aclXattrs;
     this.namespace = namespace;
+    this.files = files;
     this.control = control;
     this.options = options;
   }
@@ -59,6 +72,13 @@ public final class XattrHandler {
         throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return ByteString.copyFromUtf8(poolSet);
+    }
+    if (name.equals(HAS_IMPORTED)) {
+      if (namespace.attributes(inode).type() != FileType.REGULAR
+          || !new ImportedDataReader(namespace.meta()).hasImportedData(inode)) {
+        throw new ErrorCodeException(ErrorCode.ENODATA);
+      }
+      return ByteString.EMPTY;
     }
     if (isControl(inode, name)) {
       ByteString value = control.get(caller, inode, name.toStringUtf8());
@@ -91,6 +111,10 @@ public final class XattrHandler {
     InodeId inode = new InodeId(set.getInode());
     if (set.getName().equals(POOL_SET)) {
       setPoolSet(caller, inode, set.getValue());
+      return;
+    }
+    if (set.getName().equals(SHARE_IMPORTED)) {
+      files.shareImportedData(inode);
       return;
     }
     if (isControl(inode, set.getName())) {

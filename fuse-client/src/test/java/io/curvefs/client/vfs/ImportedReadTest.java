@@ -166,13 +166,14 @@ class ImportedReadTest extends OnLocalMount {
   }
 
   @Test
-  void a_copy_reads_nothing_and_outlives_the_original() throws IOException {
+  void a_clone_reads_nothing_and_outlives_the_original() throws IOException {
     MemoryObject object = put("original", 70 * MIB, 5);
     long original = vfs.handles().open(dataset.add(object), OpenMode.READ).handle();
     long copy = vfs.handles().createOpen(CALLER, root, name("copy"), 0644).handle();
     InodeId file = vfs.handles().inodeOf(copy);
-    assertThat(vfs.clones().copy(original, 0, copy, 0, 1000)).isEqualTo(1000);
-    assertThat(vfs.clones().copy(original, 1000, copy, 1000, 1L << 30))
+    InodeId source = vfs.handles().inodeOf(original);
+    assertThat(vfs.trees().cloneRange(source, file, 0, 1000)).isEqualTo(1000);
+    assertThat(vfs.trees().cloneRange(source, file, 1000, 1L << 30))
         .isEqualTo(object.size() - 1000);
     vfs.handles().release(original);
     vfs.handles().release(copy);
@@ -181,6 +182,26 @@ class ImportedReadTest extends OnLocalMount {
     for (long offset : List.of(500L, ChunkLayout.CHUNK_BYTES - 500L)) {
       assertThat(bytes(vfs, file, offset, 1000)).isEqualTo(object.read(offset, 1000));
     }
+  }
+
+  @Test
+  void copy_file_range_shares_only_ranges_without_imported_bytes() throws IOException {
+    long original =
+        vfs.handles().open(dataset.add(put("edited", 1000, 5)), OpenMode.WRITE).handle();
+    vfs.writes().writeFully(original, 0, ByteBuffer.allocate(100));
+    vfs.writes().writeFully(original, 1000, ByteBuffer.allocate(50));
+    vfs.writes().flush(original);
+    long copy = vfs.handles().createOpen(CALLER, root, name("copy"), 0644).handle();
+
+    assertThat(refusal(() -> vfs.clones().copy(original, 0, copy, 0, 101)))
+        .isEqualTo(ErrorCode.EOPNOTSUPP);
+    assertThat(vfs.clones().copy(original, 0, copy, 0, 100)).isEqualTo(100);
+    assertThat(refusal(() -> vfs.clones().copy(original, 999, copy, 999, 2)))
+        .isEqualTo(ErrorCode.EOPNOTSUPP);
+    assertThat(vfs.clones().copy(original, 1000, copy, 1000, 1L << 30)).isEqualTo(50);
+    assertThat(vfs.clones().copy(original, 1050, copy, 1050, 1L << 30)).isZero();
+    vfs.handles().release(original);
+    vfs.handles().release(copy);
   }
 
   @Test
