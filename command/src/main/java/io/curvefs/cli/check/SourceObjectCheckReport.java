@@ -41,6 +41,7 @@ record SourceObjectCheckReport(
       ImportSource source = object.source();
       if (source == null
           || problem == SourceProblem.ARCHIVED
+          || file.inode().getExtras().hasSnapshot()
           || file.inode().getExtras().getImported().getModified()
           || !isImportOfObject(source)) {
         return Optional.empty();

@@ -27,13 +27,24 @@ final class CloneJob implements TreeJob {
   private final InodeId source;
   private final ByteString name;
   private final Set<ByteString> mountPoints;
+  private final boolean isRestore;
 
   CloneJob(TreeServices mount, InodeId source, CloneTree request) {
+    this(mount, source, request, false);
+  }
+
+  private CloneJob(TreeServices mount, InodeId source, CloneTree request, boolean isRestore) {
     this.mount = mount;
     this.namespace = mount.namespace();
     this.source = source;
     this.name = request.getName();
     this.mountPoints = Set.copyOf(request.getMountPointsList());
+    this.isRestore = isRestore;
+  }
+
+  /** Returns a job that clones a snapshot; see {@link LiveCloneMode#isRestore}. */
+  static CloneJob restoring(TreeServices mount, InodeId snapshot, ByteString name) {
+    return new CloneJob(mount, snapshot, CloneTree.newBuilder().setName(name).build(), true);
   }
 
   @Override
@@ -50,7 +61,7 @@ final class CloneJob implements TreeJob {
     if (!job.caller().may(parent, JobCaller.WRITE | JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
-    CloneMode mode = new LiveCloneMode(mount, job, job.caller().groupIn(parent));
+    CloneMode mode = new LiveCloneMode(mount, job, job.caller().groupIn(parent), isRestore);
     job.count(CloneCounts.FOUND, 1);
     List<InodeContents> found = namespace.batches().contents(List.of(source), true);
     try {

@@ -29,7 +29,7 @@ interface CloneMode {
   /** Ensures that the source includes what this mount has written to a file, or fails. */
   void requireFlushed(InodeId file) throws IOException;
 
-  CloneTemplate template(ByteString name, InodeContents original);
+  CloneTemplate template(ByteString name, InodeContents original) throws ErrorCodeException;
 
   boolean copiesXattr(Inode original, ByteString name);
 

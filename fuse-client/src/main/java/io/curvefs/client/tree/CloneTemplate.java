@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
@@ -71,6 +72,13 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
       }
     }
     return new CloneTemplate(source, entry.build(), ownerLost, lost);
+  }
+
+  /** Returns the template of a copy that later imports refresh and remove according to a record. */
+  CloneTemplate withImportRecord(ImportRecord record) {
+    NewEntry.Builder imported = entry.toBuilder();
+    imported.getInodeBuilder().getExtrasBuilder().setImported(record);
+    return new CloneTemplate(source, imported.build(), ownerLost, attributesLost);
   }
 
   static boolean mayCopy(JobCaller caller, Inode original, ByteString xattr) {

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
@@ -34,6 +35,13 @@ record LargeInodeCloner(CloneMode mode) {
   long cloneData(CloneTemplate template, InodeId copy) throws IOException {
     long length = mode.cloneData(template.source().getInode(), copy);
     Inode inode = template.entry().getInode();
+    if (inode.getExtras().hasImported()) { // cloning the data has marked the record as modified
+      mode.destination()
+          .commit(
+              CommitExtents.newBuilder()
+                  .setInode(copy.value())
+                  .setImportRecord(inode.getExtras().getImported()));
+    }
     ByteString capability = inode.getExtras().getCapability();
     if (!capability.isEmpty()) {
       mode.destination()

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.TreeReader;
@@ -13,6 +14,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.ShareChunks;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -22,8 +24,10 @@ import java.util.List;
  * Clones the live tree into ordinary inodes, with the attributes that the caller may set.
  *
  * @param defaultGroup the group of the inodes that the caller creates in the destination
+ * @param isRestore whether the sources are in a snapshot, and the copies follow import sources as
+ *     the files in it did
  */
-record LiveCloneMode(TreeServices mount, TreeJobContext job, int defaultGroup)
+record LiveCloneMode(TreeServices mount, TreeJobContext job, int defaultGroup, boolean isRestore)
     implements CloneMode {
   /** How often a range is retried because its source was overwritten or compacted. */
   private static final int ATTEMPTS_MAX = 10;
@@ -56,8 +60,20 @@ record LiveCloneMode(TreeServices mount, TreeJobContext job, int defaultGroup)
   }
 
   @Override
-  public CloneTemplate template(ByteString name, InodeContents original) {
-    return CloneTemplate.of(name, original, job.caller(), defaultGroup);
+  public CloneTemplate template(ByteString name, InodeContents original) throws ErrorCodeException {
+    CloneTemplate template = CloneTemplate.of(name, original, job.caller(), defaultGroup);
+    if (!isRestore) {
+      return template;
+    }
+    InodeExtras extras = original.getInode().getExtras();
+    if (extras.hasImported()) {
+      return template.withImportRecord(extras.getImported());
+    }
+    // The snapshots of release 0.4 have no import records.
+    return new ImportedDataReader(mount.namespace().meta())
+        .deriveRecord(original)
+        .map(template::withImportRecord)
+        .orElse(template);
   }
 
   @Override

@@ -17,6 +17,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ShareChunks;
@@ -75,7 +76,9 @@ record SnapshotCloneMode(
         .getInodeBuilder()
         .getExtrasBuilder()
         .setSnapshot(SnapshotLayout.markOf(original.getInode()));
-    return new CloneTemplate(original, entry.build(), false, 0);
+    CloneTemplate template = new CloneTemplate(original, entry.build(), false, 0);
+    InodeExtras extras = original.getInode().getExtras();
+    return extras.hasImported() ? template.withImportRecord(extras.getImported()) : template;
   }
 
   @Override

@@ -6,7 +6,6 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.CloneTree;
 import java.io.IOException;
 
 /**
@@ -29,7 +28,7 @@ public record SnapshotRestoreJob(TreeServices mount, InodeId snapshot, ByteStrin
     }
     try (RestoreStaging staging = new RestoreStaging(mount, job, parent)) {
       InodeId directory = staging.create();
-      CloneJob clone = new CloneJob(mount, snapshot, CloneTree.newBuilder().setName(name).build());
+      CloneJob clone = CloneJob.restoring(mount, snapshot, name);
       source.read(() -> job.step("", directory).run(clone));
       staging.requireIntact();
       job.checkCancelled();

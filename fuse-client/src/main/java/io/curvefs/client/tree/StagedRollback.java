@@ -55,7 +55,8 @@ final class StagedRollback {
    */
   void prepare(TreeJobContext job, int defaultGroup) throws IOException {
     TreeClone clone =
-        new TreeClone(new LiveCloneMode(mount, job, defaultGroup), job, job.directory(), Set.of());
+        new TreeClone(
+            new LiveCloneMode(mount, job, defaultGroup, true), job, job.directory(), Set.of());
     TaskGroup tasks = job.newGroup();
     for (DirectoryChanges directory : directories) {
       tasks.run(() -> prepare(job, clone, directory));

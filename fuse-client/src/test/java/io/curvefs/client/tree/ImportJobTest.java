@@ -11,8 +11,10 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CheckSource;
+import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -22,11 +24,14 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
 import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.PutSourceRequest;
+import io.curvefs.proto.RollBackTree;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SnapshotTree;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -39,6 +44,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -59,6 +65,7 @@ class ImportJobTest {
   private LocalMount mount;
   private ImportTree.Builder request;
   private JobCaller caller = JobCaller.ROOT;
+  private InodeId destination = ROOT;
   private int threads = 4;
   private String versionId = "";
   private boolean isComplete = true;
@@ -122,7 +129,7 @@ class ImportJobTest {
           .writeDelimitedTo(input);
     }
     ImportPage.newBuilder().setComplete(isComplete).build().writeDelimitedTo(input);
-    TreeJobContext job = new TreeJobContext(caller, ROOT, threads);
+    TreeJobContext job = new TreeJobContext(caller, destination, threads);
     assertThat(job.offerInput(ByteString.copyFrom(input.toByteArray()))).isTrue();
     assertThat(job.offerInput(ByteString.EMPTY)).isTrue();
     job.run(new ImportJob(new TreeServices(mount.namespace, mount.vfs), request.build()));
@@ -428,5 +435,133 @@ class ImportJobTest {
     } finally {
       pool.shutdownNow();
     }
+  }
+
+  /** Larger than what a batch clones, and than one request for chunks returns. */
+  private static final long LARGE = 5L << 30;
+
+  private TreeServices services() {
+    return new TreeServices(mount.namespace, mount.vfs);
+  }
+
+  /** Imports into the directory "set", and changes the files whose names start with "edited". */
+  @CanIgnoreReturnValue
+  private InodeId importAndEdit() throws IOException {
+    destination =
+        mount.vfs.entries().make(OWNER, ROOT, name("set"), FileType.DIRECTORY, 0755, 0).id();
+    run(
+        "changed",
+        "edited-cut=9",
+        "edited-hole=9",
+        "edited-large=" + LARGE,
+        "edited-longer=9",
+        "edited-written=9",
+        "gone",
+        "large=" + LARGE,
+        "same");
+    mount.vfs.attributes().set(change("set/edited-cut").setLength(5));
+    mount.vfs.attributes().set(change("set/edited-hole").setLength(5));
+    mount.vfs.attributes().set(change("set/edited-hole").setLength(9));
+    mount.vfs.attributes().set(change("set/edited-longer").setLength(10));
+    for (String file : List.of("set/edited-large", "set/edited-written")) {
+      long handle = mount.vfs.handles().open(find(file).id(), OpenMode.WRITE).handle();
+      mount.vfs.writes().writeFully(handle, find(file).length() - 1, ByteBuffer.allocate(1));
+      mount.vfs.writes().flush(handle);
+      mount.vfs.handles().release(handle);
+    }
+    return destination;
+  }
+
+  private InodeId snapshot(String directory) throws IOException {
+    SnapshotTree create =
+        SnapshotTree.newBuilder().setSource(name(directory)).setName(name("v1")).build();
+    new TreeJobContext(caller, ROOT, threads).run(new SnapshotCreateJob(services(), create));
+    return find(directory + ".snapshots/v1").id();
+  }
+
+  @CanIgnoreReturnValue
+  private List<InodeId> removeAll() throws IOException {
+    List<InodeId> removed = new ArrayList<>();
+    for (DirectoryEntry entry :
+        mount.namespace.batches().list(destination, ByteString.EMPTY, 1024).getEntriesList()) {
+      mount.vfs.entries().unlink(destination, entry.getName());
+      removed.add(new InodeId(entry.getDentry().getChild()));
+    }
+    return removed;
+  }
+
+  private void removeAllAndRollBack(InodeId snapshot) throws IOException {
+    removeAll();
+    RollBackTree back =
+        RollBackTree.newBuilder().setSource(name("set")).setSaveAs(name("saved")).build();
+    new TreeJobContext(caller, ROOT, threads).run(new RollbackJob(services(), snapshot, back));
+  }
+
+  private void assertThatOnlyUneditedFilesFollowTheSource() throws IOException {
+    List<String> edited =
+        List.of("edited-cut", "edited-hole", "edited-large", "edited-longer", "edited-written");
+    List<String> listed = new ArrayList<>(List.of("changed=2", "large=" + (LARGE + 1), "same"));
+    request.setDelete(true);
+    TreeStatus refresh =
+        runPages(List.of(Stream.concat(listed.stream(), edited.stream()).toList()));
+
+    assertThat(counts(refresh))
+        .isEqualTo(Map.of("updated", 2L, "unchanged", 1L, "removed", 1L, "kept", 5L));
+    assertThat(reported(refresh, TreeProblem.Kind.KEPT))
+        .containsExactlyInAnyOrderElementsOf(edited);
+    assertThat(counts(runPages(List.of(listed)))).doesNotContainKey("removed");
+  }
+
+  @Test
+  void files_that_a_rollback_restores_follow_their_source_unless_they_were_edited()
+      throws IOException {
+    importAndEdit();
+    removeAllAndRollBack(snapshot("set"));
+
+    assertThatOnlyUneditedFilesFollowTheSource();
+  }
+
+  @Test
+  void a_restored_file_keeps_a_record_that_its_extents_do_not_show() throws IOException {
+    destination =
+        mount.vfs.entries().make(OWNER, ROOT, name("set"), FileType.DIRECTORY, 0755, 0).id();
+    run("empty=0", "touched=9", "touched-large=" + LARGE);
+    for (String file : List.of("set/touched", "set/touched-large")) {
+      long length = find(file).length();
+      mount.vfs.attributes().set(change(file).setLength(length + 1));
+      mount.vfs.attributes().set(change(file).setLength(length));
+    }
+    removeAllAndRollBack(snapshot("set"));
+
+    assertThat(counts(run("empty", "touched", "touched-large")))
+        .isEqualTo(Map.of("updated", 1L, "kept", 2L));
+  }
+
+  @Test
+  void a_restored_tree_follows_its_source_even_if_the_snapshot_has_no_records() throws IOException {
+    // A clone has no import records, so its snapshot is like one of release 0.4.
+    CloneTree clone = CloneTree.newBuilder().setName(name("clone")).build();
+    TreeJobContext cloning = new TreeJobContext(caller, ROOT, threads);
+    cloning.run(new CloneJob(services(), importAndEdit(), clone));
+    new TreeJobContext(caller, ROOT, threads)
+        .run(new SnapshotRestoreJob(services(), snapshot("clone"), name("restored")));
+
+    destination = find("restored").id();
+    assertThatOnlyUneditedFilesFollowTheSource();
+    destination = find("clone").id();
+    assertThat(counts(run("changed=2"))).isEqualTo(Map.of("kept", 1L));
+    assertThat(cloning.status().getCountsMap()).containsEntry("imported_files", 9L);
+  }
+
+  @Test
+  void files_from_the_trash_follow_their_source_unless_they_were_edited() throws IOException {
+    mount.close();
+    cluster.setTrash(3600);
+    mount();
+    cluster.setTrash(0);
+    importAndEdit();
+    mount.namespace.meta().trash().restore(destination, removeAll());
+
+    assertThatOnlyUneditedFilesFollowTheSource();
   }
 }
