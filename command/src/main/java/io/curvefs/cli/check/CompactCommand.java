@@ -49,7 +49,7 @@ public final class CompactCommand extends PathArgumentCommand {
   @Option(
       names = "--clones",
       description =
-          "Also rewrite data that may be shared with clones; each file then uses its own space.")
+          "Also rewrite data that may be shared with clones or snapshots; each file then uses its own space.")
   private boolean clones;
 
   @Option(
@@ -160,7 +160,7 @@ public final class CompactCommand extends PathArgumentCommand {
     }
     printChunkCount(
         work.chunks(TreeChunkCompactor.ChunkOutcome.SHARED),
-        "may share objects with clones: --clones rewrites them too");
+        "may share objects with clones, snapshots or files in the trash: --clones rewrites them too");
     printChunkCount(
         work.chunks(TreeChunkCompactor.ChunkOutcome.CHANGED),
         "changed during compaction: run the command again for those");

@@ -70,7 +70,7 @@ public final class TreeChunkCompactor {
     COMPACT,
     /** Rewritten, or would be in a dry run. */
     REWRITTEN,
-    /** Skipped, because it may share objects with clones and a rewrite would use extra space. */
+    /** Skipped, because another file references its objects and a rewrite would duplicate them. */
     SHARED,
     /** Concurrently truncated, deleted or compacted. */
     CHANGED,
@@ -81,7 +81,7 @@ public final class TreeChunkCompactor {
   /**
    * Selects the chunks to rewrite besides the fragmented ones.
    *
-   * @param clones also fragmented chunks of clones and their originals
+   * @param clones also fragmented chunks whose objects other files reference
    * @param materialize all chunks with imported data, which is copied into the bucket
    */
   public record CompactionOptions(boolean clones, boolean materialize) {}
@@ -245,20 +245,28 @@ public final class TreeChunkCompactor {
             ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, imported, null);
     if (!dropsImported && (isInSnapshot || now.equals(least))) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
-    } else if (!dropsImported && needsCopy && chunk.getChunk().getShared() && !options.clones) {
-      count(ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
-    } else if (changing == null) {
-      count(expected);
-    } else {
-      ReplaceExtents.Builder replace =
-          ReplaceExtents.newBuilder()
-              .setInode(file.value())
-              .setIndex(chunk.getIndex())
-              .addAllBefore(extents)
-              .addAllAfter(dropsImported ? List.of() : ImportedExtents.underlay(extents));
-      NamespaceClient client = isInSnapshot ? changing.forSnapshotJob() : changing;
-      line.add(() -> rewrite(client, replace, compacted, expected));
+      return;
     }
+    // The mark outlives the clones and snapshots. It stays, so garbage collection still checks.
+    boolean mayBeShared =
+        !dropsImported && needsCopy && chunk.getChunk().getShared() && !options.clones;
+    ReplaceExtents.Builder replace =
+        ReplaceExtents.newBuilder()
+            .setInode(file.value())
+            .setIndex(chunk.getIndex())
+            .addAllBefore(extents)
+            .addAllAfter(dropsImported ? List.of() : ImportedExtents.underlay(extents));
+    line.add(
+        () -> {
+          if (mayBeShared && reads.isSharedWithOthers(file, compacted)) {
+            return ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now);
+          }
+          if (changing == null) {
+            return expected;
+          }
+          return rewrite(
+              isInSnapshot ? changing.forSnapshotJob() : changing, replace, compacted, expected);
+        });
   }
 
   private static long length(List<Extent> extents) {

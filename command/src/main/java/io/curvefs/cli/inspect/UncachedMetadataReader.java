@@ -12,6 +12,7 @@ import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
@@ -19,6 +20,7 @@ import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInlineBlock;
 import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetShared;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
@@ -28,8 +30,10 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.proto.Slice;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.InlineBlocks;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -50,6 +54,7 @@ public final class UncachedMetadataReader {
 
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;
+  private static final int SLICES_PER_REQUEST = 5000;
 
   /** The number of groups with a page request in flight. */
   private static final int GROUPS_AT_ONCE = 8;
@@ -128,6 +133,26 @@ public final class UncachedMetadataReader {
       answers.put(each.getKey(), await(each.getValue()));
     }
     return answers;
+  }
+
+  /**
+   * Whether another file references an object of a file's extents, be it in a snapshot, in the
+   * trash or removed but open. Only for chunks that are marked as shared; an older metaserver
+   * always reports them. A concurrent clone may be missed, so nothing may be deleted on this basis.
+   */
+  public boolean isSharedWithOthers(InodeId file, List<Extent> extents) throws IOException {
+    List<Slice> slices = ReferencedObjectSet.of(extents).toSlices();
+    for (int at = 0; at < slices.size(); at += SLICES_PER_REQUEST) {
+      GetShared.Builder get =
+          GetShared.newBuilder()
+              .setExceptInode(file.value())
+              .addAllSlices(slices.subList(at, Math.min(slices.size(), at + SLICES_PER_REQUEST)));
+      if (readAll(ReadRequest.newBuilder().setGetShared(get)).values().stream()
+          .anyMatch(reply -> reply.getSlicesCount() > 0)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Returns the number of inodes in the file system. */

@@ -18,6 +18,7 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
@@ -154,6 +155,46 @@ class TreeChunkCompactorTest extends InspectionFixture {
     assertThat(keysOf(clone)).hasSize(1);
     assertThat(read(clone)).isEqualTo(content);
     assertThat(read(file)).isEqualTo(content);
+  }
+
+  @Test
+  void a_chunk_is_compacted_once_its_last_clone_is_gone() throws IOException {
+    InodeId file = inPieces(root, "file");
+    List<InodeId> directories = new ArrayList<>();
+    for (int group : reads.groups()) {
+      directories.add(directoryIn(group));
+      cloneTo(file, directories.get(directories.size() - 1), "clone");
+    }
+    List<String> old = keysOf(file);
+
+    for (InodeId directory : directories) {
+      assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.SHARED)).isEqualTo(1);
+      removeForGood(directory, "clone");
+    }
+
+    assertThat(curvefs("compact", fileSystem, "--dry-run").out()).contains("1 chunks would be");
+    assertThat(keysOf(file)).isEqualTo(old);
+    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+    awaitThat(() -> Set.copyOf(stored()).equals(Set.copyOf(keysOf(file))));
+    assertThat(read(file)).isEqualTo(content);
+  }
+
+  @Test
+  void a_chunk_that_has_overwritten_all_shared_data_is_compacted_and_its_clone_stays()
+      throws IOException {
+    InodeId file = inPieces(root, "file");
+    InodeId clone = cloneTo(file, root, "clone");
+    byte[] cloned = content.clone();
+    List<String> old = keysOf(file);
+    change(file, 0, content.length);
+    awaitThat(() -> reads.chunks(file, 0, 1).get(0).getChunk().getExtentsCount() == 1);
+    change(file, 10, 10);
+
+    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+
+    awaitThat(() -> stored().size() == Set.copyOf(old).size() + 1);
+    assertThat(read(file)).isEqualTo(content);
+    assertThat(read(clone)).isEqualTo(cloned);
   }
 
   @Test

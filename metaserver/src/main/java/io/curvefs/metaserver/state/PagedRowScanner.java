@@ -211,10 +211,11 @@ public final class PagedRowScanner {
             AskShared.newBuilder()
                 .setFileSystem(fileSystem)
                 .addAllSlices(get.getSlicesList())
-                .build());
+                .build(),
+            get.getExceptInode());
     return ReadReply.newBuilder()
         .addAllSlices(answer.getUsedList())
-        .addAllSlices(queuedOrRetained(get.getSlicesList()))
+        .addAllSlices(get.getExceptInode() == 0 ? queuedOrRetained(get.getSlicesList()) : List.of())
         .setLastSharing(answer.getLastSharing())
         .build();
   }

@@ -66,6 +66,11 @@ public final class SharedSliceIndex {
    * their index rows still exist.
    */
   public static ParticipateReply findReferenced(RowView rows, AskShared request) {
+    return findReferenced(rows, request, 0);
+  }
+
+  /** Like {@link #findReferenced(RowView, AskShared)}, and ignores one more file; 0 for none. */
+  static ParticipateReply findReferenced(RowView rows, AskShared request, long exceptInode) {
     int fileSystem = request.getFileSystem();
     // read first, so that later sharing is detected
     byte[] last = rows.get(RowKeys.lastSharing(fileSystem));
@@ -73,7 +78,7 @@ public final class SharedSliceIndex {
         ParticipateReply.newBuilder()
             .setLastSharing(last == null ? 0 : ByteBuffer.wrap(last).getLong());
     for (Slice slice : request.getSlicesList()) {
-      int used = used(rows, fileSystem, slice);
+      int used = used(rows, fileSystem, slice, exceptInode);
       if (used != 0) {
         reply.addUsed(slice.toBuilder().setBlocks(used));
       }
@@ -81,7 +86,7 @@ public final class SharedSliceIndex {
     return reply.build();
   }
 
-  private static int used(RowView rows, int fileSystem, Slice slice) {
+  private static int used(RowView rows, int fileSystem, Slice slice, long exceptInode) {
     byte[] prefix = RowKeys.sharedSlice(fileSystem, slice.getId());
     int used = 0;
     byte[] after = null;
@@ -89,7 +94,8 @@ public final class SharedSliceIndex {
     for (int limit = 2; ; limit = ROWS_PER_SCAN) {
       List<RowView.Row> some = rows.scan(prefix, after, limit);
       for (RowView.Row row : some) {
-        if (rows.get(RowKeys.inode(fileSystem, RowKeys.inodeOfSharedSlice(row.key()))) != null) {
+        long inode = RowKeys.inodeOfSharedSlice(row.key());
+        if (inode != exceptInode && rows.get(RowKeys.inode(fileSystem, inode)) != null) {
           used |= row.parse(Slice.parser()).getBlocks() & slice.getBlocks();
         }
         if (used == slice.getBlocks()) {
