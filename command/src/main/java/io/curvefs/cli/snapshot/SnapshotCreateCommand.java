@@ -147,6 +147,13 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
               + " files were imported without object versions, and become unreadable if their"
               + " source objects change: copy their data with 'curvefs compact --materialize'");
     }
+    if (count(SnapshotCounts.LISTED) > 0) {
+      warn(
+          "warning: "
+              + FileNameCodec.of(source.snapshots())
+              + " also contains other files, so it stays in listings and programs that walk its"
+              + " parent find the snapshots: move those files elsewhere");
+    }
     print(FileNameCodec.of(path));
     if (last.hasFailure()) {
       warn("cannot delete older snapshots: " + TreeJobHandle.reason(last.getFailure()));

@@ -16,33 +16,60 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Lists the snapshots of a tree. Starts no job, so it also works on a read-only mount. */
+/** Lists the snapshots of a tree. Also works on a read-only mount. */
 @Command(
     name = "list",
     description = "List the snapshots of a directory, oldest first.",
-    footerHeading = "%nExample:%n",
-    footer = "  curvefs snapshot list /mnt/train/imagenet")
+    footerHeading = "%nExamples:%n",
+    footer = {
+      "  curvefs snapshot list /mnt/train/imagenet",
+      "  curvefs snapshot list -r /mnt/train"
+    })
 public final class SnapshotListCommand implements Callable<Integer> {
+  /** By snapshot directory, then oldest first. */
+  private static final Comparator<Map.Entry<Path, SnapshotInfo>> ORDER =
+      Map.Entry.<Path, SnapshotInfo>comparingByKey(
+              Comparator.comparing(top -> top.resolveSibling("")))
+          .thenComparing(Map.Entry.comparingByValue(SnapshotDirectory.OLDEST_FIRST));
+
   @Parameters(paramLabel = "DIR", description = "Directory in a mount. It need not exist any more.")
   private String directory;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
+  @Option(
+      names = {"-r", "--recursive"},
+      description =
+          "Also list all snapshots below DIR. Exits with 1 if a directory could not be searched.")
+  private boolean recursive;
+
   @Override
   public Integer call() throws IOException {
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
     List<JsonObject> objects = new ArrayList<>();
     TextTable table = new TextTable("NAME", "CREATED", "UID", "FILES", "SIZE", "PATH");
+    Map<Path, SnapshotInfo> found = new HashMap<>();
     for (SnapshotInfo info : read(source)) {
+      found.put(source.snapshot(FileNameCodec.of(info.getName())), info);
+    }
+    // DIR as given, which may be the directory that holds the snapshots.
+    Path top = SnapshotSource.of(directory).tree();
+    boolean isComplete = !recursive || !Files.isDirectory(top) || SnapshotSearch.run(top, found);
+    for (Map.Entry<Path, SnapshotInfo> snapshot :
+        found.entrySet().stream().sorted(ORDER).toList()) {
+      SnapshotInfo info = snapshot.getValue();
       String name = FileNameCodec.of(info.getName());
-      String path = FileNameCodec.of(source.snapshot(name));
+      String path = FileNameCodec.of(snapshot.getKey());
       long creator = Integer.toUnsignedLong(info.getCreator());
       objects.add(
           new JsonObject()
@@ -68,7 +95,7 @@ public final class SnapshotListCommand implements Callable<Integer> {
     } else {
       System.out.print(table);
     }
-    return 0;
+    return isComplete ? 0 : 1;
   }
 
   private List<SnapshotInfo> read(SnapshotSource source) throws IOException {
@@ -87,7 +114,6 @@ public final class SnapshotListCommand implements Callable<Integer> {
         throw new IOException(directory + ": no such directory, and no snapshots of one", e);
       }
     }
-    found.sort(SnapshotDirectory.OLDEST_FIRST);
     return found;
   }
 }

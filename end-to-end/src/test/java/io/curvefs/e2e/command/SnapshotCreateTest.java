@@ -3,6 +3,7 @@ package io.curvefs.e2e.command;
 import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
@@ -123,7 +124,7 @@ class SnapshotCreateTest {
     assertThat(Shell.bash(mount.root(), "ls -A .snapshots")).isEqualTo("v2\n");
     Path snapshot = Path.of(result.get("path").asString());
     assertThat(snapshot.resolve("nested/f")).hasContent("1");
-    assertThat(snapshot.resolve("nested.snapshots")).isEmptyDirectory();
+    assertThat(snapshot.resolve("nested.snapshots")).doesNotExist();
     assertThat(snapshot.resolve(".snapshots")).doesNotExist();
   }
 
@@ -165,5 +166,49 @@ class SnapshotCreateTest {
     assertThat(result.exit()).isEqualTo(1);
     assertThat(result.err()).contains("is on volumes");
     onVolume.unmount();
+  }
+
+  @Test
+  void snapshots_are_hidden_from_walks_but_can_be_found() {
+    Path top = mount.path("walk");
+    Shell.bash(mount.root(), "mkdir -p walk/{a,locked/b,own,own.snapshots/x}; echo 1 > walk/a/f");
+    String before = Shell.bash(top, "find . | sort");
+    assertThat(create(top.resolve("a"), "v1").ok().err()).isEmpty();
+    create(top.resolve("locked/b"), "v2").ok();
+    create(top, "v3").ok();
+
+    assertThat(Shell.bash(top, "chown -R 7 .; find . | sort")).isEqualTo(before);
+    curvefs("clone", top, mount.path("walk-clone")).ok();
+    assertThat(Shell.bash(mount.path("walk-clone"), "find . | sort")).isEqualTo(before);
+    assertThat(curvefs("warmup", "add", top).ok().out()).contains("1 file");
+    assertThat(Shell.bash(top, "cp -a a.snapshots ../copy.snapshots; ls .."))
+        .contains("copy.snapshots");
+    assertThat(create(top.resolve("own"), "v4").ok().err()).contains("stays in listings");
+
+    Mount listing = cluster.mount(mount.fileSystem(), "ro,list_snapshots");
+    try {
+      assertThat(Shell.bash(listing.path("walk"), "ls")).contains("a.snapshots");
+      String json = curvefs("snapshot", "list", "-r", "--json", listing.path("walk")).ok().out();
+      assertThat(JsonMapper.shared().readTree(json).findValuesAsString("name"))
+          .containsExactlyInAnyOrder("v1", "v2", "v3", "v4");
+    } finally {
+      listing.unmount();
+    }
+    Shell.Result unprivileged =
+        Shell.tryBash(
+            top,
+            "chmod 711 locked; setpriv --bounding-set=-all --inh-caps=-all "
+                + Checkout.CURVEFS
+                + " snapshot list -r .");
+    assertThat(unprivileged.out()).contains("a.snapshots/v1").doesNotContain("b.snapshots");
+    assertThat(unprivileged.err()).contains("locked: no permission");
+    assertThat(unprivileged.exit()).isOne();
+
+    assertThat(Shell.tryBash(top, "rm -r locked").err()).contains("not empty");
+    assertThat(mount.log()).contains("hidden snapshot directory 'b.snapshots'");
+    assertThat(curvefs("remove", top.resolve("locked")).err())
+        .contains("locked/b.snapshots/v2", "snapshot delete");
+    curvefs("snapshot", "delete", top.resolve("locked/b"), "v2").ok();
+    Shell.bash(top, "rm -r locked");
   }
 }

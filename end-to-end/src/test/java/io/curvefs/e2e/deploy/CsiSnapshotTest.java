@@ -53,7 +53,9 @@ class CsiSnapshotTest {
   @BeforeAll
   static void start() throws IOException {
     fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
-    mount = SharedCluster.get().mount(fileSystem, "attr_timeout=0", "entry_timeout=0");
+    mount =
+        SharedCluster.get()
+            .mount(fileSystem, "attr_timeout=0", "entry_timeout=0", "list_snapshots");
     node = new KubeNode(SharedCluster.get());
     driver = node.startDriver();
     kubelet = withToken("token", "create", "--fs", fileSystem);

@@ -188,6 +188,7 @@ class RecoverTest {
     InProcessCommand.curvefs("snapshot", "create", before.path("set"), "v1").ok();
     Shell.bash(before.root(), "echo new > set/changed");
     String described = Shell.bash(before.root(), DESCRIBE);
+    String saved = Shell.bash(before.path("set.snapshots"), DESCRIBE);
     String listed =
         InProcessCommand.curvefs("snapshot", "list", before.path("set"), "--json")
             .ok()
@@ -202,6 +203,7 @@ class RecoverTest {
 
     Mount after = next.mount(name, "cache_size=0");
     Path set = after.path("set");
+    assertThat(Shell.bash(after.path("set.snapshots"), DESCRIBE)).isEqualTo(saved);
     assertThat(Shell.bash(after.root(), DESCRIBE)).isEqualTo(described);
     assertThat(
             InProcessCommand.curvefs("snapshot", "list", set, "--json")

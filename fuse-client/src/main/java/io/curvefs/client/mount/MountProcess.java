@@ -227,7 +227,8 @@ public final class MountProcess implements AutoCloseable {
               this::drop,
               () -> leaveBacklog = true,
               succession);
-      VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
+      VfsOptions vfsOptions =
+          new VfsOptions(root, options.readOnly(), budget.streamBytes(), options.listsSnapshots());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs.reads()::closeUnopened);
       opened(vfs.locks());

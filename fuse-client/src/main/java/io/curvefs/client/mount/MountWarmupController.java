@@ -8,6 +8,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.mount.options.MountOptions;
@@ -51,6 +52,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final FileIoProvider data;
   private final @Nullable WarmupCacheAccess tiers;
   private final InodeId root;
+  private final ListingFilter filter;
   private final Path mountPoint;
   private final Path directory;
   private final MountControlAuthorizer authorizer;
@@ -85,6 +87,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     this.data = path.fileIoProvider();
     this.tiers = path.tiers();
     this.root = root;
+    this.filter = new ListingFilter(namespace, options.listsSnapshots());
     this.mountPoint = mountPoint;
     this.directory =
         directory(
@@ -168,7 +171,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
     WarmupJobScheduler jobs =
         new WarmupJobScheduler(
-            new MountWarmupNamespace(namespace, root),
+            new MountWarmupNamespace(namespace, filter, root),
             ByteString.copyFromUtf8(mountPoint.toString()),
             filled,
             directory,

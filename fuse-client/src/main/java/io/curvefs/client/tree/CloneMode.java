@@ -34,7 +34,7 @@ interface CloneMode {
   boolean copiesXattr(Inode original, ByteString name);
 
   /** Whether a subdirectory is left out without a report. */
-  boolean omits(ByteString name, Inode directory);
+  boolean omits(ByteString name, Inode directory) throws ErrorCodeException;
 
   /** Creates an empty directory that only the caller can enter. */
   InodeId makeDirectory(InodeId parent, ByteString name, Inode original) throws ErrorCodeException;

@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ImportRecord;
@@ -84,7 +85,8 @@ record CloneTemplate(InodeContents source, NewEntry entry, boolean ownerLost, in
   static boolean mayCopy(JobCaller caller, Inode original, ByteString xattr) {
     return caller.mayAccessXattr(xattr)
         && caller.may(original, JobCaller.READ)
-        && !xattr.equals(MARKER);
+        && !xattr.equals(MARKER)
+        && !xattr.equals(SnapshotDirectoryRule.MARKER);
   }
 
   private static List<Extent> visible(Chunk chunk, int end) {

@@ -82,8 +82,8 @@ record LiveCloneMode(TreeServices mount, TreeJobContext job, int defaultGroup, b
   }
 
   @Override
-  public boolean omits(ByteString name, Inode directory) {
-    return false;
+  public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
+    return mount.vfs().listingFilter().hides(name, new InodeId(directory.getId()));
   }
 
   @Override

@@ -5,6 +5,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeDiff.PathPair;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -136,6 +137,13 @@ final class RollbackPlan implements TreeDiff.Visitor {
   public synchronized void excluded(PathPair pair) throws IOException {
     PathPair parent = Objects.requireNonNull(pair.parent());
     if (pair.saved() == null && parent.isDirectoryInBoth()) {
+      return;
+    }
+    Inode live = inode(pair.current());
+    // An empty snapshot directory is removed with its parent. Snapshots of 0.4 have empty copies.
+    if (SnapshotDirectoryRule.matchesName(pair.name())
+        && !live.getExtras().hasSnapshot()
+        && (live.getEntries() == 0 || pair.isDirectoryInBoth())) {
       return;
     }
     PathPair above = parent.parent();

@@ -2,8 +2,10 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.client.meta.TreeView;
 import io.curvefs.client.vfs.FileCloner;
 import io.curvefs.client.vfs.TreeSupport;
@@ -87,8 +89,9 @@ record SnapshotCloneMode(
   }
 
   @Override
-  public boolean omits(ByteString name, Inode directory) {
-    return SnapshotLayout.isExcluded(name, directory, directory.getId() == snapshots.value());
+  public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
+    return SnapshotLayout.isExcluded(name, directory, directory.getId() == snapshots.value())
+        || SnapshotDirectoryRule.matches(source(), name, Attributes.of(directory));
   }
 
   @Override

@@ -16,5 +16,8 @@ public final class SnapshotCounts {
   /** Snapshots that {@code --keep} has not counted, because of their names. */
   public static final String OTHER_SERIES = "other_series";
 
+  /** Positive if the snapshot is in a user's own directory, which listings include. */
+  public static final String LISTED = "listed";
+
   private SnapshotCounts() {}
 }

@@ -121,6 +121,9 @@ public final class SnapshotCreateJob implements TreeJob {
   private boolean tryCreate(TreeJobContext job, SnapshotDirectory snapshots) throws IOException {
     job.checkCancelled();
     try (StagingName staging = snapshots.stage(request.getName())) {
+      if (givenTree == null && !snapshots.hide()) {
+        job.count(SnapshotCounts.LISTED, 1);
+      }
       TreeJobContext attempt = job.step("", snapshots.id());
       InodeId tree = resolve(job);
       try {

@@ -3,6 +3,7 @@ package io.curvefs.client.tree;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.DeleteSnapshot;
+import io.curvefs.proto.Inode;
 import java.io.IOException;
 
 /** Deletes a snapshot for {@code curvefs snapshot delete}. */
@@ -16,6 +17,10 @@ record SnapshotDeleteJob(TreeServices mount, DeleteSnapshot request) implements 
             job.caller(),
             job.directory(),
             request.getSource());
+    Inode top = snapshots == null ? null : snapshots.get(request.getName());
+    if (snapshots != null && top != null && snapshots.mayDelete(top)) {
+      snapshots.hide(); // otherwise deleting the last snapshot of release 0.4 would reveal it
+    }
     if (snapshots == null || !snapshots.delete(job, request.getName())) {
       throw new ErrorCodeException(
           ErrorCode.ENOENT, "no such snapshot: see 'curvefs snapshot list'");

@@ -7,6 +7,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -19,6 +20,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotInfo;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -46,6 +48,10 @@ public final class SnapshotDirectory {
   private static final int MODIFY = JobCaller.WRITE | JobCaller.SEARCH;
 
   private final NamespaceClient namespace;
+
+  /** For changes to the directory itself, which is not part of a snapshot. */
+  private final NamespaceClient ordinary;
+
   private final @Nullable TreeSupport kernel;
   private final JobCaller caller;
   private final InodeId id;
@@ -58,6 +64,7 @@ public final class SnapshotDirectory {
   public SnapshotDirectory(
       NamespaceClient namespace, @Nullable TreeSupport kernel, JobCaller caller, InodeId id) {
     this.namespace = namespace.forSnapshotJob();
+    this.ordinary = namespace;
     this.kernel = kernel;
     this.caller = caller;
     this.id = id;
@@ -131,6 +138,7 @@ public final class SnapshotDirectory {
             .setGid(tree.gid());
     try {
       long made = namespace.mutator().create(create).id().value();
+      mark(namespace, made);
       ByteString acl = tree.extras().getAcl();
       if (create.getUid() != tree.uid() && caller.acls()) {
         Acl shared = Acl.withFullAccess(acl, mode, tree.uid());
@@ -154,6 +162,27 @@ public final class SnapshotDirectory {
           ErrorCode.ENOENT, name.toStringUtf8() + " was just removed: try again");
     }
     return found;
+  }
+
+  /**
+   * Marks a directory that release 0.4 or a user has created, so that it is hidden even while it is
+   * empty. Call it only for a caller who may create or delete a snapshot here.
+   *
+   * @return false if it stays in listings, because it contains a user's own entries
+   */
+  @CanIgnoreReturnValue
+  boolean hide() throws ErrorCodeException {
+    SnapshotDirectoryRule.Kind kind =
+        SnapshotDirectoryRule.classify(namespace.batches(), namespace.freshAttributes(id));
+    if (kind == SnapshotDirectoryRule.Kind.EMPTY || kind == SnapshotDirectoryRule.Kind.UNMARKED) {
+      mark(ordinary, id.value());
+    }
+    return kind != SnapshotDirectoryRule.Kind.ORDINARY;
+  }
+
+  private static void mark(NamespaceClient namespace, long directory) throws ErrorCodeException {
+    namespace.setXattr(
+        SetXattr.newBuilder().setInode(directory).setName(SnapshotDirectoryRule.MARKER));
   }
 
   /** Bypasses the cache, which lacks the contents of marks. */

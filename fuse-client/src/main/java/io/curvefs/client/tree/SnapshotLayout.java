@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
@@ -14,7 +15,7 @@ import java.nio.charset.StandardCharsets;
  * a mount counts as a tree with an empty name inside itself, which gives {@code /.snapshots/NAME}.
  */
 public final class SnapshotLayout {
-  public static final String SUFFIX = ".snapshots";
+  public static final String SUFFIX = SnapshotDirectoryRule.SUFFIX;
 
   /** The prefix of a snapshot's {@link StagingName} while it is built or deleted. */
   public static final String STAGING_PREFIX = ".curvefs-snapshot-";
@@ -49,7 +50,8 @@ public final class SnapshotLayout {
 
   /**
    * Whether snapshots leave out an entry of a live tree: a nested snapshot, the top's own snapshot
-   * directory, or the temporary directory of a restore.
+   * directory, or the temporary directory of a restore. They also leave out what matches {@link
+   * SnapshotDirectoryRule}.
    */
   static boolean isExcluded(ByteString name, Inode inode, boolean inTop) {
     return inode.getType() == FileType.DIRECTORY

@@ -2,7 +2,9 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -73,7 +75,7 @@ final class TreeDiff {
   interface Visitor {
     void visit(PathPair pair) throws IOException;
 
-    /** Receives a live entry for which {@link SnapshotLayout#isExcluded} holds. */
+    /** Receives a live entry that snapshots leave out. */
     default void excluded(PathPair pair) throws IOException {}
 
     /** Whether to leave out the names that only the snapshot has. */
@@ -162,10 +164,7 @@ final class TreeDiff {
     for (ListedName listed : page) {
       PathPair pair =
           pair(directory, listed.name, inodes.get(listed.saved), inodes.get(listed.current));
-      if (isLive
-          && pair.current != null
-          && SnapshotLayout.isExcluded(
-              pair.name, pair.current.getInode(), holdsSnapshot(directory, pair.current))) {
+      if (isLive && pair.current != null && isExcluded(directory, pair, pair.current)) {
         visitor.excluded(pair);
       } else if (pair.saved != null || pair.current != null) {
         visitor.visit(pair);
@@ -176,6 +175,16 @@ final class TreeDiff {
     }
     job.count(SnapshotDiffJob.COMPARED, page.size());
     subdirectories.join();
+  }
+
+  /** A snapshot directory is compared only if the snapshot has contents under its name. */
+  private boolean isExcluded(PathPair directory, PathPair pair, InodeContents live)
+      throws ErrorCodeException {
+    boolean hasSavedContents =
+        pair.saved != null && (!isDirectory(pair.saved) || pair.saved.getInode().getEntries() > 0);
+    return SnapshotLayout.isExcluded(pair.name, live.getInode(), holdsSnapshot(directory, live))
+        || (!hasSavedContents
+            && SnapshotDirectoryRule.matches(batches, pair.name, Attributes.of(live.getInode())));
   }
 
   /** Whether a live entry contains the snapshot being compared, as in the root of a mount. */

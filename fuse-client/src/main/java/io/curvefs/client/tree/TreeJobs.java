@@ -218,6 +218,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case ROLL_BACK ->
           new RollbackJob(
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
+      case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -334,7 +335,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
   public static boolean isReadOnly(TreeRequest request) {
-    return request.hasDiffSnapshot();
+    return request.hasDiffSnapshot() || request.hasSearchSnapshots();
   }
 
   private void startReading(CallerCredentials caller, InodeId directory, String idAndRequest)

@@ -5,6 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.ListingState;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.DirectoryOffsetIndex.ListingPage;
@@ -23,7 +24,9 @@ import org.jspecify.annotations.Nullable;
  * An open directory. Entries are fetched page by page in a fixed order, and an entry's offset is
  * its position in the listing, with "." and ".." first. An entry keeps its offset until the
  * directory is rewound, so seekdir(3) returns to the same place even after removals. Entries added
- * or removed during the listing may or may not appear; all others appear exactly once. Thread-safe.
+ * or removed during the listing may or may not appear; all others appear exactly once. An entry
+ * that the {@link ListingFilter} hides occupies an offset, so no offset depends on the filter.
+ * Thread-safe.
  *
  * <p>Any process may keep thousands of directories open, so pages that can be refetched are softly
  * referenced.
@@ -42,6 +45,7 @@ final class DirectoryStream {
 
   private final NamespaceClient namespace;
   private final SiblingReadAhead siblings;
+  private final ListingFilter filter;
   private final InodeId directory;
   private final InodeId parent;
   private final ListingState listing;
@@ -95,9 +99,13 @@ final class DirectoryStream {
 
   /** Creates a stream with the offsets that the records hold, which are none for a new one. */
   DirectoryStream(
-      NamespaceClient namespace, SiblingReadAhead siblings, DirectoryStreamRecords saved) {
+      NamespaceClient namespace,
+      SiblingReadAhead siblings,
+      ListingFilter filter,
+      DirectoryStreamRecords saved) {
     this.siblings = siblings;
     this.namespace = namespace;
+    this.filter = filter;
     this.saved = saved;
     this.directory = saved.directory();
     this.parent = saved.parent();
@@ -164,7 +172,7 @@ final class DirectoryStream {
     for (PageEntries names = loadPageAt(at - DOTS); names != null; names = loadPageAt(at - DOTS)) {
       DirectoryEntry entry = names.entries[(int) (at - DOTS - names.page.number())];
       at++;
-      if (entry != null) {
+      if (entry != null && !isHidden(entry)) {
         InodeId child = new InodeId(entry.getDentry().getChild());
         if (!visitor.visit(entry.getName(), child, entry.getDentry().getType(), at)) {
           return;
@@ -175,6 +183,11 @@ final class DirectoryStream {
         }
       }
     }
+  }
+
+  private boolean isHidden(DirectoryEntry entry) throws ErrorCodeException {
+    return entry.getDentry().getType() == FileType.DIRECTORY
+        && filter.hides(entry.getName(), new InodeId(entry.getDentry().getChild()));
   }
 
   /**

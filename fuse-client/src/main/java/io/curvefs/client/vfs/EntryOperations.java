@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -21,6 +22,7 @@ public final class EntryOperations {
   private final NameResolver paths;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
+  private final HiddenEntryRemover hidden;
   private final VfsOptions options;
 
   EntryOperations(
@@ -28,11 +30,13 @@ public final class EntryOperations {
       NameResolver paths,
       OpenFiles files,
       QuotaEnforcer quotas,
+      ListingFilter filter,
       VfsOptions options) {
     this.namespace = namespace;
     this.paths = paths;
     this.files = files;
     this.quotas = quotas;
+    this.hidden = new HiddenEntryRemover(namespace, filter);
     this.options = options;
   }
 
@@ -84,13 +88,14 @@ public final class EntryOperations {
 
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
-    namespace.mutator().removeDirectory(parent, name);
+    hidden.run(parent, name, () -> namespace.mutator().removeDirectory(parent, name));
   }
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws IOException {
     prepareRename(parent, name, newParent);
-    namespace.mutator().rename(parent, name, newParent, newName);
+    hidden.run(
+        newParent, newName, () -> namespace.mutator().rename(parent, name, newParent, newName));
   }
 
   /** Renames unless the new name exists: renameat2(2) with RENAME_NOREPLACE. */

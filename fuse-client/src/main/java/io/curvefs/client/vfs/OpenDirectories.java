@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -24,6 +25,7 @@ public final class OpenDirectories {
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
   private final KernelCacheTracker kernelCache;
+  private final ListingFilter filter;
   private final InodeId root;
 
   OpenDirectories(
@@ -31,15 +33,17 @@ public final class OpenDirectories {
       SiblingReadAhead siblings,
       OpenFiles files,
       KernelCacheTracker kernelCache,
+      ListingFilter filter,
       InodeId root) {
     this.namespace = namespace;
     this.siblings = siblings;
     this.files = files;
     this.kernelCache = kernelCache;
+    this.filter = filter;
     this.root = root;
     this.streams = new HandleTable<>(namespace.state());
     for (DirectoryStreamRecords saved : DirectoryStreamRecords.inherit(namespace.state())) {
-      streams.inherit(saved.handle(), new DirectoryStream(namespace, siblings, saved));
+      streams.inherit(saved.handle(), new DirectoryStream(namespace, siblings, filter, saved));
     }
   }
 
@@ -66,6 +70,7 @@ public final class OpenDirectories {
         new DirectoryStream(
             namespace,
             siblings,
+            filter,
             DirectoryStreamRecords.add(namespace.state(), handle, directory, parent));
     try {
       stream.begin(); // at this point the kernel can still retry the lookup

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.FileSystemUsage;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
@@ -35,6 +36,7 @@ public final class Vfs {
   private final KernelCacheTracker kernelCache;
   private final StaleReadGuard staleReads;
   private final XattrHandler xattrs;
+  private final ListingFilter listingFilter;
   private final VfsOptions options;
 
   /**
@@ -56,7 +58,8 @@ public final class Vfs {
     this.attributes = new AttributeOperations(namespace, files, quotas, kernelCache, options);
     this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
     this.paths = new NameResolver(namespace, attributes::get, siblings.directories(), nodes);
-    this.entries = new EntryOperations(namespace, paths, files, quotas, options);
+    this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
+    this.entries = new EntryOperations(namespace, paths, files, quotas, listingFilter, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
     this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
     this.handles =
@@ -71,7 +74,8 @@ public final class Vfs {
         new XattrHandler(
             namespace, files, control, new AclXattrs(namespace, files, attributes::set), options);
     this.options = options;
-    this.directories = new OpenDirectories(namespace, siblings, files, kernelCache, options.root());
+    this.directories =
+        new OpenDirectories(namespace, siblings, files, kernelCache, listingFilter, options.root());
     this.space = new SparseFileOperations(namespace, files, quotas, kernelCache, options);
     VfsHandover handover = new VfsHandover(state(), data, files, directories, kernelCache);
     handover.inheritKernelCache();
@@ -156,6 +160,10 @@ public final class Vfs {
 
   public OpenDirectories directories() {
     return directories;
+  }
+
+  public ListingFilter listingFilter() {
+    return listingFilter;
   }
 
   public XattrHandler xattrs() {

@@ -10,8 +10,15 @@ import io.curvefs.id.InodeId;
  * @param root the directory that appears as its root
  * @param readOnly whether all modifications are rejected
  * @param readAheadBytesMax the maximum read-ahead of a sequential read
+ * @param listsSnapshots whether listings include snapshot directories
  */
-public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
+public record VfsOptions(
+    InodeId root, boolean readOnly, long readAheadBytesMax, boolean listsSnapshots) {
+  /** Creates options that hide snapshot directories. */
+  public VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
+    this(root, readOnly, readAheadBytesMax, false);
+  }
+
   void requireWritable() throws ErrorCodeException {
     if (readOnly) {
       throw new ErrorCodeException(ErrorCode.EROFS);

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -104,6 +105,7 @@ public final class XattrHandler {
     return Stream.concat(
             namespace.meta().reads().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> !name.startsWith(TRUSTED) || caller.uid() == 0)
+        .filter(name -> !name.equals(SnapshotDirectoryRule.MARKER))
         .toList();
   }
 

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.object.FileBlockLister;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
 import io.curvefs.error.ErrorCodeException;
@@ -15,11 +16,13 @@ import java.util.List;
 public final class MountWarmupNamespace implements WarmupNamespace {
   private final NamespaceClient namespace;
   private final FileBlockLister blocks;
+  private final ListingFilter filter;
   private final InodeId root;
 
-  public MountWarmupNamespace(NamespaceClient namespace, InodeId root) {
+  public MountWarmupNamespace(NamespaceClient namespace, ListingFilter filter, InodeId root) {
     this.namespace = namespace;
     this.blocks = new FileBlockLister(namespace);
+    this.filter = filter;
     this.root = root;
   }
 
@@ -41,6 +44,11 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   @Override
   public PageWithAttributes list(InodeId directory, ByteString after) throws ErrorCodeException {
     return namespace.listWithAttributes(directory, after);
+  }
+
+  @Override
+  public boolean hides(ByteString name, InodeId directory) throws ErrorCodeException {
+    return filter.hides(name, directory);
   }
 
   @Override

@@ -26,6 +26,11 @@ public interface WarmupNamespace {
   /** Lists a page of entries following {@code after}, or from the start if that is empty. */
   PageWithAttributes list(InodeId directory, ByteString after) throws ErrorCodeException;
 
+  /** Whether a walk leaves out a subdirectory that {@link #list} returns. */
+  default boolean hides(ByteString name, InodeId directory) throws ErrorCodeException {
+    return false;
+  }
+
   /**
    * Returns the first part of each file that still exists, restricted to the chunks in the share.
    */

@@ -117,7 +117,9 @@ final class WarmupTreeWalker {
       if (attributes == null) {
         visitor.skipped(path, WarmupFailureReasons.VANISHED);
       } else if (attributes.isDirectory()) {
-        subdirectories.add(directory.child(path, attributes.id()));
+        if (isWalked(path, child.name(), attributes.id())) {
+          subdirectories.add(directory.child(path, attributes.id()));
+        }
       } else if (attributes.type() == FileType.SYMLINK) {
         follow(directory, path, subdirectories);
       } else {
@@ -125,6 +127,15 @@ final class WarmupTreeWalker {
       }
     }
     walker.listed(cursor, page.resumeAfter(), subdirectories);
+  }
+
+  private boolean isWalked(ByteString path, ByteString name, InodeId subdirectory) {
+    try {
+      return !tree.hides(name, subdirectory);
+    } catch (ErrorCodeException e) {
+      visitor.failed(path, WarmupFailureReasons.of(e));
+      return false;
+    }
   }
 
   private void follow(Directory directory, ByteString path, List<Directory> subdirectories)

@@ -3,9 +3,11 @@ package io.curvefs.client.tree;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -14,6 +16,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.DeleteSnapshot;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
@@ -358,5 +361,119 @@ class SnapshotRestoreJobTest {
                     .isInstanceOfSatisfying(
                         ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(error)));
     assertThat(diff(snapshot, tree)).isEqualTo(CHANGES);
+  }
+
+  @CanIgnoreReturnValue
+  private static InodeId snapshot(InodeId directory, String source, String name)
+      throws IOException {
+    SnapshotTree request =
+        SnapshotTree.newBuilder().setSource(name(source)).setName(name(name)).build();
+    new TreeJobContext(JobCaller.ROOT, directory, 4)
+        .run(new SnapshotCreateJob(services(other), request));
+    return other.namespace.fetchChild(
+        other.namespace.fetchChild(directory, name(source + ".snapshots")), name(name));
+  }
+
+  private static void deleteSnapshot(InodeId directory, String source) throws IOException {
+    DeleteSnapshot request =
+        DeleteSnapshot.newBuilder().setSource(name(source)).setName(name("v1")).build();
+    new TreeJobContext(JobCaller.ROOT, directory, 4)
+        .run(new SnapshotDeleteJob(services(other), request));
+  }
+
+  /** Lists as the kernel would with room for one entry, so that every offset is used. */
+  private static List<String> readdir(InodeId directory) throws IOException {
+    mount.dropCaches();
+    List<String> found = new ArrayList<>();
+    long handle = mount.vfs.directories().open(directory);
+    long[] offset = {0};
+    for (int before = -1; before < found.size(); ) {
+      int size = found.size();
+      before = size;
+      mount
+          .vfs
+          .directories()
+          .readWithAttributes(
+              handle,
+              offset[0],
+              (name, inode, type, next, attributes) -> {
+                if (found.size() > size) {
+                  return false;
+                }
+                offset[0] = next;
+                return found.add(name.toStringUtf8());
+              });
+    }
+    mount.vfs.directories().release(handle);
+    return found.subList(2, found.size());
+  }
+
+  @Test
+  void listings_omit_snapshot_directories_of_every_release_but_not_those_of_users()
+      throws IOException {
+    for (String source : List.of("a", "old", "shared", "z")) {
+      directory(tree, source);
+    }
+    directory(tree, "empty.snapshots");
+    directory(directory(tree, "mine.snapshots"), "v1");
+    directory(directory(tree, "shared.snapshots"), "notes");
+    List<String> before = readdir(tree);
+
+    for (String source : List.of("a", "old", "shared", "z")) {
+      snapshot(tree, source, "v1");
+    }
+    InodeId old = other.namespace.fetchChild(tree, name("old.snapshots"));
+    other.namespace.removeXattr(old, SnapshotDirectoryRule.MARKER);
+    directory(old, "before-restore-20261229T120000.000Z.replaced");
+    other.vfs.entries().symlink(new CallerIdentity(0, 0), old, name("latest"), name("v1"));
+
+    assertThat(readdir(tree)).hasSize(7).isEqualTo(before);
+    assertThat(readdir(old)).contains("latest", "v1");
+    assertThat(names(snapshot(tree, "", "v1"))).isEqualTo(before);
+    assertThat(readdir(tree)).isEqualTo(before);
+
+    other
+        .namespace
+        .mutator()
+        .removeDirectory(old, name("before-restore-20261229T120000.000Z.replaced"));
+    deleteSnapshot(tree, "old");
+    deleteSnapshot(tree, "z");
+    assertThat(readdir(tree)).isEqualTo(before);
+  }
+
+  @Test
+  void only_a_hidden_directory_with_entries_blocks_rmdir_and_rename() throws IOException {
+    snapshot(tree, "", "v1");
+    assertThatThrownBy(() -> mount.vfs.entries().removeDirectory(parent, name("tree")))
+        .hasMessageContaining(ErrorCode.ENOTEMPTY.text());
+    deleteSnapshot(tree, "");
+    InodeId next = directory(parent, "next");
+    snapshot(next, "", "v1");
+    deleteSnapshot(next, "");
+
+    mount.vfs.entries().rename(parent, name("next"), parent, name("tree"));
+    mount.vfs.entries().removeDirectory(parent, name("tree"));
+
+    assertThat(names(parent)).isEmpty();
+  }
+
+  @Test
+  void diff_and_rollback_ignore_nested_snapshot_directories() throws IOException {
+    directory(tree, "inner");
+    snapshot(tree, "inner", "v1");
+    InodeId snapshot = snapshot(parent, "tree", "v1");
+    InodeId nested = other.namespace.fetchChild(tree, name("inner.snapshots"));
+    directory(nested, "late.replaced");
+    snapshot(tree, "", "v1");
+    assertThat(diff(snapshot, tree)).isEmpty();
+    InodeId added = directory(tree, "added");
+    snapshot(added, "", "v1");
+    deleteSnapshot(added, "");
+
+    context().run(rollback(snapshot));
+
+    assertThat(names(tree)).containsExactly(".snapshots", "inner", "inner.snapshots");
+    assertThat(names(nested)).containsExactly("late.replaced", "v1");
+    assertThat(names(snapshots())).containsExactly("saved", "v1");
   }
 }

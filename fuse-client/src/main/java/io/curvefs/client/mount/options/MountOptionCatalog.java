@@ -47,6 +47,11 @@ final class MountOptionCatalog {
           "noacl",
           "disable POSIX ACLs: none is shown, set or enforced, which saves the kernel an"
               + " ACL request for each file that another user owns");
+  static final MountOptionDefinition<Boolean> LIST_SNAPSHOTS =
+      MOUNTING.toggle(
+          "list_snapshots",
+          "include the directories DIR.snapshots and .snapshots in listings; programs that walk"
+              + " a tree then also find the files of its snapshots");
   static final MountOptionDefinition<Boolean> IDMAP =
       MOUNTING.toggle(
           "idmap",

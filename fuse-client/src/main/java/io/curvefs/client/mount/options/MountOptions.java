@@ -205,6 +205,11 @@ public record MountOptions(
     return isOn(MountOptionCatalog.IDMAP, given);
   }
 
+  /** Whether listings include snapshot directories. */
+  public boolean listsSnapshots() {
+    return isOn(MountOptionCatalog.LIST_SNAPSHOTS, given);
+  }
+
   /** Returns the upload limit, or 0 if there is none. */
   public long uploadBytesPerSecond() {
     return MountOptionCatalog.UPLOAD_LIMIT.valueIn(given, "0");
