@@ -71,7 +71,9 @@ public final class TreeJobHandle implements AutoCloseable {
       byte[] bytes = request.toByteArray();
       if (TreeJobs.isReadOnly(request)) {
         String name = TreeJobs.START_READING + id + "." + Base64.getEncoder().encodeToString(bytes);
-        started = job.channel.find(name, Errno.EOPNOTSUPP, Errno.ENODATA) != null;
+        // A mount that does not know the request assumes that it writes.
+        started =
+            job.channel.find(name, Errno.EOPNOTSUPP, Errno.ENODATA, ErrorCode.EROFS.code()) != null;
       } else {
         started = job.channel.set(TreeJobs.START + id, bytes, Errno.EOPNOTSUPP);
       }
