@@ -21,6 +21,7 @@ import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Predicate;
 
 /**
  * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
@@ -61,18 +62,30 @@ public final class FileCloner {
   public long copy(
       long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)
       throws IOException {
-    FileIo original = files.use(originalHandle).data;
+    OpenFiles.FileHandle source = files.use(originalHandle);
+    FileIo original = source.data;
     OpenFiles.FileHandle open = files.use(copyHandle);
     FileIo copy = open.data;
     require(
         copy.isInBucket() && namespace.meta().supportsExtendedFeatures() && offset == copyOffset);
     require(!original.isDirty() && !copy.isDirty());
     open.throwIfDataDropped();
-    return copy(original.inode(), copy, offset, bytesMax, open.sharesImportedData());
+    // After a cached open, the kernel may have cut the range at the length of an older version.
+    Predicate<ReadReply> mayShare =
+        chunks ->
+            !source.isOutdatedBy(Attributes.of(chunks.getInodes(0)))
+                && (open.sharesImportedData()
+                    || !hasImportedData(chunks, offset, offset + bytesMax));
+    return copy(original.inode(), copy, offset, bytesMax, mayShare);
   }
 
-  /** Like {@link #copy(long, long, long, long, long)}, for files without uncommitted data. */
-  long copy(InodeId original, FileIo copy, long offset, long bytesMax, boolean sharesImported)
+  /**
+   * Like {@link #copy(long, long, long, long, long)}, for files without uncommitted data.
+   *
+   * @param mayShare tests the source's inode and chunks
+   */
+  long copy(
+      InodeId original, FileIo copy, long offset, long bytesMax, Predicate<ReadReply> mayShare)
       throws IOException {
     Attributes before = namespace.lastKnown(copy.inode());
     require(before.length() <= offset);
@@ -80,9 +93,9 @@ public final class FileCloner {
     int first = ChunkLayout.chunkIndex(offset);
     long limit = Math.min(offset + bytesMax, ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
     ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
-    require(sharesImported || !hasImportedData(chunks, offset, limit)); // before marking anything
+    require(mayShare.test(chunks)); // before marking anything
     chunks = share(original, first, chunks);
-    require(sharesImported || !hasImportedData(chunks, offset, limit));
+    require(mayShare.test(chunks));
     long end = Math.min(limit, chunks.getInodes(0).getLength());
     if (end <= offset) {
       return 0;

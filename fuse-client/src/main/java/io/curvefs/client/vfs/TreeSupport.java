@@ -130,6 +130,7 @@ public final class TreeSupport {
    * @throws ErrorCodeException EOPNOTSUPP if the source changed meanwhile and nothing was cloned
    */
   public long cloneRange(InodeId source, InodeId copy, long offset, long end) throws IOException {
-    return files.withContent(copy, file -> clones.copy(source, file, offset, end - offset, true));
+    return files.withContent(
+        copy, file -> clones.copy(source, file, offset, end - offset, chunks -> true));
   }
 }

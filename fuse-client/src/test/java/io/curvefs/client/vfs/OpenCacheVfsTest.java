@@ -355,4 +355,25 @@ class OpenCacheVfsTest {
     assertThat(read(mount, handle)).isEqualTo("TWO");
     mount.vfs.handles().release(handle);
   }
+
+  @Test
+  void copy_file_range_after_a_cached_open_does_not_share_a_newer_version() throws IOException {
+    InodeId inode = knownAndClosed("one");
+    overwrite(other, inode, "TWO and more");
+    long from = mount.vfs.handles().open(inode, OpenMode.READ).handle();
+    long to =
+        mount
+            .vfs
+            .handles()
+            .createOpen(CALLER, root, ByteString.copyFromUtf8("copy"), 0644)
+            .handle();
+
+    // The kernel limits the range to the length that it has cached.
+    assertThatThrownBy(() -> mount.vfs.clones().copy(from, 0, to, 0, 3))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class,
+            e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EOPNOTSUPP));
+    mount.vfs.handles().release(from);
+    mount.vfs.handles().release(to);
+  }
 }
