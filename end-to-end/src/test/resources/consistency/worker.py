@@ -32,6 +32,7 @@ CURVEFS = os.path.abspath(f'{__file__}/../../../../../../bin/curvefs')
 SECONDS_MAX = 4 * 3600
 RECORD_BYTES = 32
 DATASET_FILES = 400
+REVISIONS = f'{os.path.dirname(HISTORY_FILE)}/revisions'
 now = time.monotonic_ns
 
 
@@ -40,8 +41,8 @@ now = time.monotonic_ns
 class Operation:
     """Records the start, the end and the errno of the system calls in its block."""
 
-    def __init__(self, kind, key):
-        self.id, self.failed = now(), False
+    def __init__(self, kind, key, start=None):
+        self.id, self.failed = start or now(), False
         self.note(type=kind, key=key, host=HOST, process=os.path.basename(HISTORY_FILE))
 
     def note(self, **fields):
@@ -61,11 +62,14 @@ class Operation:
 
 # File contents. They never contain a NUL byte.
 
-def content(version):
+def size_of(version):
     """Few sizes, so that successive versions often have the same length. The largest needs two objects."""
-    source = random.Random(version)
-    size, = source.choices([100, 5000, 300_000, 4_500_000], [50, 35, 14, 1])
-    pattern = source.randbytes(min(size, 4099)).replace(b'\0', b'.')
+    return random.Random(version).choices([100, 5000, 300_000, 4_500_000], [50, 35, 14, 1])[0]
+
+
+def content(version):
+    size = size_of(version)
+    pattern = random.Random(version).randbytes(min(size, 4099)).replace(b'\0', b'.')
     return (record(version) + pattern * (size // len(pattern) + 1))[:size]
 
 
@@ -242,9 +246,8 @@ def write_tree(root, version):
 def unless_removed(call, *arguments):
     try:
         return call(*arguments)
-    except OSError as error:
-        if error.errno not in (errno.ENOENT, errno.ESTALE):
-            raise
+    except FileNotFoundError:
+        return None
 
 
 def read_file(path):
@@ -379,6 +382,7 @@ def publish(style, name):
 
 
 def read(kind, path, describe, mapped=False):
+    """Returns a true value if a call failed."""
     with Operation(kind, path) as operation:
         try:
             descriptor = os.open(path, os.O_RDONLY)
@@ -389,6 +393,7 @@ def read(kind, path, describe, mapped=False):
             operation.note(**describe(read_mapped(descriptor) if mapped else read_all(descriptor)))
         finally:
             os.close(descriptor)
+    return operation.failed
 
 
 def read_version(style, name, mapped=False):
@@ -431,6 +436,42 @@ def cycle():
         os.rmdir(name)
 
 
+def create(path):
+    with Operation('create', path):
+        os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
+
+
+def remove_name(kind, path, call, **fields):
+    with Operation(kind, path) as operation:
+        operation.note(**fields)
+        try:
+            call(path, *fields.values())
+        except FileNotFoundError:
+            operation.note(saw='absent')
+
+
+def revise(name, style):
+    """Most versions are larger than the kernel's read-ahead, so that a short read caches only a part."""
+    size = RANDOM.choice([5000, 300_000, 300_000])
+    while size_of(version := now()) != size:
+        pass
+    with Operation('revise', f'revised/{name}', version) as operation:
+        STYLES[style][0](f'revised/{name}', version)
+    return not operation.failed
+
+
+def use_immutable(path):
+    """Caches the attributes, the start or all of a file. Returns whether the file was found."""
+    with Operation('use-immutable', path) as operation:
+        operation.note(length=(length := RANDOM.choice([0, 0, 100, 100, 1 << 20])))
+        if not exists(path):  # a new name may appear late
+            return False
+        if length:
+            with opened(path, os.O_RDONLY) as descriptor:
+                os.read(descriptor, length)
+    return not operation.failed
+
+
 def tree_command(command, *paths, **fields):
     """The command changes the last path. It ends with the worker, so that it cannot reach a later mount."""
     with Operation(command, paths[-1]) as operation:
@@ -454,11 +495,17 @@ def walk_trees(host):
 def setup():
     for host in HOSTS:
         os.mkdir(Trial.markers(host))
+    os.mkdir(REVISIONS)
     with Operation('setup', '.'):
         for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch', 'trees', 'quiet', 'active']:
             os.mkdir(directory)
+        for directory in ['races', 'revised', 'queues', *(f'queues/{host}' for host in HOSTS)]:
+            os.mkdir(directory)
         for path in LOGS + [f'anchors/{host}' for host in HOSTS]:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
+    for host in HOSTS:
+        with Operation('create', job := f'queues/{host}/job.{host}'):
+            os.mkdir(job)
     yield 0
 
 
@@ -666,6 +713,57 @@ def resolver():
         yield 0.05
 
 
+def mover():
+    """Passes directories on to the next host. It makes no other call, which could refresh the kernel's old name."""
+    successor = HOSTS[(HOSTS.index(HOST) + 1) % len(HOSTS)]
+    for job in itertools.cycle(HOSTS):
+        remove_name('move', f'queues/{HOST}/job.{job}', os.rename, to=f'queues/{successor}/job.{job}')
+        yield 0.3
+
+
+def racer():
+    """All hosts create and unlink one name in short bursts, which start at the same time."""
+    period = 3_000_000_000
+    while True:
+        time.sleep((period - now() % period) / 1e9)
+        for _ in range(5):
+            create('races/name')
+            remove_name('unlink', 'races/name', os.unlink)
+        yield 0
+
+
+def reviser():
+    """Writes a file, and changes it once the immutable mount has used it.
+
+    The two hosts share a marker file outside the mounts, whose suffix is the state: written, used, skipped or changed.
+    """
+    while True:
+        name = f'{HOST}.{now()}'
+        marker = f'{REVISIONS}/{name}'
+        if revise(name, 'overwrite'):
+            os.mknod(f'{marker}.written')
+            while exists(f'{marker}.written'):
+                yield 0.1
+            if exists(f'{marker}.used') and revise(name, RANDOM.choice(['overwrite', 'overwrite', 'rename'])):
+                os.rename(f'{marker}.used', f'{marker}.changed')
+        yield 1
+
+
+def immutable_reader():
+    """Uses each file of the revisers before its change, and reads it afterwards. The only role that retries."""
+    while True:
+        for entry in os.listdir(REVISIONS):
+            name, state = entry.rsplit('.', 1)
+            path, marker = f'revised/{name}', f'{REVISIONS}/{name}'
+            if state == 'written':
+                os.rename(f'{marker}.written', f'{marker}.used' if use_immutable(path) else f'{marker}.skipped')
+            elif state == 'changed':
+                if read('read-immutable', path, describe_version):
+                    read('read-immutable', path, describe_version)
+                os.unlink(f'{marker}.changed')
+        yield 0.1
+
+
 def auditor():
     """Reads everything once."""
     for style, host in itertools.product(STYLES, HOSTS):
@@ -709,6 +807,10 @@ ROLES = {
     'quiet-replacer': lambda: replacer('quiet'),
     'active-replacer': lambda: replacer('active'),
     'resolver': resolver,
+    'mover': mover,
+    'racer': racer,
+    'reviser': reviser,
+    'immutable-reader': immutable_reader,
     'reader': reader,
     'logger': logger,
     'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),

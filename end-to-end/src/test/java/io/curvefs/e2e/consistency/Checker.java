@@ -18,6 +18,8 @@ final class Checker {
             LogCheck.violations(history),
             LockCheck.violations(history),
             NameCheck.violations(history),
+            RemovalCheck.violations(history),
+            ImmutableCheck.violations(history),
             ReplacedPathCheck.violations(history),
             TreeCheck.violations(history),
             RestartCheck.violations(history),

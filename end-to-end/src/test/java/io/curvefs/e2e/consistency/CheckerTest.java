@@ -194,6 +194,66 @@ class CheckerTest {
   }
 
   @Test
+  void a_directory_can_be_moved_from_where_the_last_move_put_it_and_from_nowhere_else() {
+    String history =
+        """
+        10 a create a/job end=15
+        20 a move a/job end=25 to=b/job
+        """;
+    assertThat(check(history, "30 b move b/job end=31 to=a/job", "40 a move a/job end=41 to=b/job"))
+        .isEmpty();
+    assertThat(check(history, "21 b move b/job end=22 to=a/job")).isEmpty();
+    assertThat(check(history, "21 b move b/job end=22 to=a/job saw=absent")).isEmpty();
+    assertThat(check(history, "30 b move b/job end=31 to=a/job saw=absent"))
+        .containsExactly(STALE_NAME);
+    assertThat(check(history, "30 a move a/job end=31 to=b/job")).containsExactly(NOT_EXACTLY_ONCE);
+    assertThat(check(history, "30 b move b/job end=31 to=a/job error=ESTALE"))
+        .containsExactly(UNEXPECTED_ERROR);
+  }
+
+  @Test
+  void a_create_succeeds_during_removals_and_an_unlink_finds_the_name_if_it_exists() {
+    String history =
+        """
+        10 a create name end=15
+        20 b unlink name end=25
+        """;
+    assertThat(check(history, "21 a unlink name end=22 saw=absent")).isEmpty();
+    assertThat(check(history, "21 a create name end=22", "30 a unlink name end=31")).isEmpty();
+    assertThat(check(history, "21 a create name end=22", "30 a unlink name end=31 saw=absent"))
+        .isEmpty();
+    assertThat(check(history, "16 a unlink name end=17 saw=absent")).containsExactly(STALE_NAME);
+    assertThat(check(history, "30 a unlink name end=31")).containsExactly(NOT_EXACTLY_ONCE);
+    assertThat(check(history, "16 c create name", "17 c crash - end=18", "30 a unlink name end=31"))
+        .isEmpty();
+    for (String error : List.of("ESTALE", "ENOENT", "EEXIST")) {
+      assertThat(check(history, "21 a create name end=22 error=" + error))
+          .containsExactly(UNEXPECTED_ERROR);
+    }
+  }
+
+  @Test
+  void an_immutable_mount_reads_a_whole_old_or_new_version_or_fails_with_estale_once() {
+    String written = "10 a revise file end=15";
+    String changed = written + "\n20 a revise file end=25";
+    String read = "30 i read-immutable file end=31 ";
+    String again = "40 i read-immutable file end=41 ";
+    assertThat(check(changed, read + "saw=whole version=10")).isEmpty();
+    assertThat(check(changed, read + "error=ESTALE", again + "saw=whole version=20")).isEmpty();
+    assertThat(check(changed, "21 i read-immutable file end=22 saw=corrupt")).isEmpty();
+    for (String saw :
+        List.of("corrupt", "empty", "absent", "prefix version=20", "whole version=5")) {
+      assertThat(check(changed, read + "saw=" + saw)).containsExactly(CORRUPT_DATA);
+    }
+    assertThat(check(changed, read + "error=ESTALE", again + "error=ESTALE"))
+        .containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(changed, read + "error=ENOENT")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(written, read + "error=ESTALE")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(changed, "30 b read file end=31 error=ESTALE"))
+        .containsExactly(UNEXPECTED_ERROR);
+  }
+
+  @Test
   void a_completed_cycle_leaves_no_name() {
     String cycle = "10 a cycle scratch end=15";
     assertThat(check(cycle, "20 b list scratch end=21 items=")).isEmpty();

@@ -25,6 +25,7 @@ final class ErrorCheck {
         .filter(one -> !RestartCheck.lostUnflushedData(history, restarts, one))
         .filter(one -> !lostLock(history, one) && !lostRemovedFile(history, one))
         .filter(one -> !mappedTruncatedFile(history, one))
+        .filter(one -> !ImmutableCheck.isFirstEstale(history, one))
         .map(one -> new Violation(UNEXPECTED_ERROR, one, one.has("end") ? "failed" : "hung"));
   }
 

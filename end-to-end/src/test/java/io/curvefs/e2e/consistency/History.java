@@ -54,7 +54,10 @@ final class History {
         .filter(one -> one.type().equals(type));
   }
 
-  /** The number of successful operations by type; publishing is counted by style. */
+  /**
+   * The number of successful operations by type; publishing is counted by style. A move or unlink
+   * that found nothing is counted separately.
+   */
   Map<String, Long> counts() {
     return all()
         .filter(Operation::succeeded)
@@ -63,6 +66,9 @@ final class History {
   }
 
   private static Stream<String> countedAs(Operation one) {
+    if (List.of("move", "unlink").contains(one.type()) && one.text("saw").equals("absent")) {
+      return Stream.of(one.type() + "-absent");
+    }
     String type = one.type().equals("publish") ? "publish-" + one.directory() : one.type();
     return one.isMapped() ? Stream.of(type, "mapped-" + type) : Stream.of(type);
   }

@@ -72,7 +72,8 @@ final class Run implements AutoCloseable {
     workers.run(client(hosts().get(0)), "setup");
   }
 
-  private ClientHost mount(MountConfig config) {
+  /** Adds a mount. One that is not among {@link #hosts} gets no faults and is not audited. */
+  ClientHost mount(MountConfig config) {
     ClientHost client = new ClientHost(testbed, fileSystem, config, workers);
     clients.put(config.host(), client);
     client.start();

@@ -31,7 +31,9 @@ final class Workload {
           "namer");
 
   private static final List<String> PATH_ROLES =
-      List.of("quiet-replacer", "active-replacer", "resolver");
+      List.of("quiet-replacer", "active-replacer", "resolver", "mover", "racer", "reviser");
+
+  private static final MountConfig IMMUTABLE = MountConfig.of("immutable").with("immutable");
 
   private static final boolean CAN_CLONE = Storage.CHOSEN == Storage.BUCKET;
 
@@ -53,6 +55,11 @@ final class Workload {
           entry("claim", 20),
           entry("cycle", 10),
           entry("list", 5),
+          entry("move", 20),
+          entry("create", 60),
+          entry("unlink", 20),
+          entry("unlink-absent", 3),
+          entry("read-immutable", 20),
           entry("copy", 3),
           entry("clone", CAN_CLONE ? 3 : 0),
           entry("remove", 3),
@@ -72,6 +79,7 @@ final class Workload {
     List<String> treeRoles = List.of(CAN_CLONE ? "tree-cloner" : "tree-copier", "tree-walker");
     run.hosts().forEach(host -> run.client(host).work(treeRoles));
     run.hosts().forEach(host -> run.client(host).work(PATH_ROLES));
+    run.mount(IMMUTABLE).work(List.of("immutable-reader"));
     run.awaitProgress(Map.of());
     if (Storage.CHOSEN == Storage.BUCKET) {
       run.awaitNone(
