@@ -213,6 +213,20 @@ class PinnedNamesTest {
   }
 
   @Test
+  void replacing_a_file_that_a_mount_polls_does_not_pause_its_pinning() throws Exception {
+    InodeId run = make(ROOT, "run", FileType.DIRECTORY).id();
+    make(run, "data", FileType.REGULAR);
+    make(run, "next", FileType.REGULAR);
+    InodeId dataset = make(ROOT, "dataset", FileType.DIRECTORY).id();
+    make(dataset, "data", FileType.REGULAR);
+    WritebackFixture.awaitThat("pinned names", () -> pins(reader, run) && pins(reader, dataset));
+
+    writer.vfs.entries().rename(run, name("next"), run, name("data"));
+
+    assertThat(pins(reader, dataset)).isTrue();
+  }
+
+  @Test
   void other_files_are_opened_from_the_cache_while_a_rename_waits() throws Exception {
     InodeId sample = make(ROOT, "sample", FileType.REGULAR).id();
     try (LocalMount loader = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory())) {

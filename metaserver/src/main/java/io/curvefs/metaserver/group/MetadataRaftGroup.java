@@ -357,7 +357,11 @@ public final class MetadataRaftGroup {
       Collection<InodeId> inodes,
       List<Effect> effects,
       @Nullable SessionId session) {
-    List<InodeId> losingName = ChangedInodes.losingName(effects);
+    // A file that is replaced periodically must not keep the mounts that poll it from pinning.
+    List<InodeId> losingName =
+        effects.stream().anyMatch(Effect::hasReplaceDentry)
+            ? List.of()
+            : ChangedInodes.losingName(effects);
     leader.kernelNames().beginRemoval(fileSystem, losingName);
     InodeChange change = leader.leases().begin(fileSystem, inodes, session);
     if (!losingName.isEmpty()) {
