@@ -109,6 +109,30 @@ class RemoteNameChangesTest {
   }
 
   @Test
+  void moved_directories_stay_usable_and_movable_after_a_crash_of_the_worker() throws IOException {
+    String script =
+        """
+        make('queued/job/part', 'queued/late', 'running', 'done')
+        old = os.open(a + 'queued/job', os.O_RDONLY)
+        os.rename(b + 'queued/job', b + 'running/job')
+        os.chdir(a + 'running/job/part')
+        os.rename(b + 'queued/late', b + 'running/late')
+        os.kill(%d, 9)
+        os.stat(a + 'running/job/part')
+        print(os.getcwd() == a + 'running/job/part',
+              outcome(os.rename, a + 'running/late', a + 'done/late'),
+              outcome(os.rename, a + 'running/job', a + 'done/job'))
+        os.setxattr('.', 'user.state', b'done')
+        print(os.getcwd() == a + 'done/job/part', os.listdir(old), os.listdir('..'),
+              os.getxattr(b + 'done/job/part', 'user.state'),
+              os.stat('.').st_ino == os.stat(b + 'done/job/part').st_ino)
+        """
+            .formatted(here.pid());
+
+    assertThat(python(script)).isEqualTo("True ok ok\nTrue ['part'] ['part'] b'done' True\n");
+  }
+
+  @Test
   void directories_that_have_swapped_ancestry_can_be_resolved_and_moved() throws IOException {
     String script =
         """

@@ -16,6 +16,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +47,9 @@ public final class KernelNodes {
   /** The hash of a node whose name is unknown or now denotes another inode. */
   private static final long NO_NAME = 0;
 
+  /** Added to a pin's deadline, so that parallel lookups in one directory rarely write it. */
+  private static final long PIN_STEP_NANOS = 10_000_000;
+
   // The words of a DIRECTORY_NODE record.
   private static final int ID = 0;
   private static final int PARENT = 1;
@@ -62,6 +66,10 @@ public final class KernelNodes {
 
   @GuardedBy("this")
   private int size;
+
+  /** The number of nodes whose alias number is not 0. */
+  @GuardedBy("this")
+  private int aliased;
 
   /** The position of the CLOCK eviction. */
   @GuardedBy("this")
@@ -96,12 +104,16 @@ public final class KernelNodes {
     volatile boolean isUsed = true;
 
     /** Until when the kernel may resolve names in this node from its cache. */
-    volatile long pinnedUntil = System.nanoTime();
+    final AtomicLong pinnedUntil = new AtomicLong(System.nanoTime());
 
     Node(StateRecord record) {
       this.id = record.get(ID);
       this.record = record;
       this.location = new Location(record.get(PARENT), record.get(NAME_HASH));
+    }
+
+    int alias() {
+      return (int) (id >>> ALIAS_SHIFT);
     }
   }
 
@@ -117,7 +129,7 @@ public final class KernelNodes {
     this.nodesMax = nodesMax;
     for (StateRecord record : state.inherited(RecordKind.DIRECTORY_NODE)) {
       Node node = new Node(record);
-      node.pinnedUntil = System.nanoTime() + KernelNameTracker.LIFETIME_NANOS;
+      node.pinnedUntil.set(System.nanoTime() + KernelNameTracker.LIFETIME_NANOS);
       add(node);
     }
   }
@@ -170,7 +182,7 @@ public final class KernelNodes {
         move(node, location);
         return node.id;
       }
-      taken.set((int) (node.id >>> ALIAS_SHIFT));
+      taken.set(node.alias());
     }
     int alias = taken.nextClearBit(0);
     long id =
@@ -238,7 +250,11 @@ public final class KernelNodes {
   void onPin(long directory) {
     Node node = find(directory);
     if (node != null) {
-      node.pinnedUntil = System.nanoTime() + KernelNameTracker.LIFETIME_NANOS;
+      long deadline = System.nanoTime() + KernelNameTracker.LIFETIME_NANOS;
+      if (deadline - node.pinnedUntil.get() > 0) {
+        node.pinnedUntil.accumulateAndGet(
+            deadline + PIN_STEP_NANOS, (one, other) -> one - other > 0 ? one : other);
+      }
     }
   }
 
@@ -247,7 +263,7 @@ public final class KernelNodes {
     long left = 0;
     for (Node node : byInode.getOrDefault(inodeOf(directory), List.of())) {
       if (node.id != directory) {
-        left = Math.max(left, node.pinnedUntil - System.nanoTime());
+        left = Math.max(left, node.pinnedUntil.get() - System.nanoTime());
       }
     }
     return left;
@@ -277,6 +293,9 @@ public final class KernelNodes {
 
   private synchronized void add(Node node) {
     size++;
+    if (node.alias() != 0) {
+      aliased++;
+    }
     index(node);
   }
 
@@ -310,7 +329,12 @@ public final class KernelNodes {
     }
   }
 
-  /** Forgets the next directory unless it was used since the previous pass. */
+  /**
+   * Forgets the next directory unless it was used since the previous pass. A forgotten directory
+   * gets alias number 0 at its next lookup. If it had another, the kernel drops its dentry, and
+   * getcwd fails below it. Such directories are therefore kept while they fill at most half of the
+   * table, counting two nodes for each alias.
+   */
   private synchronized void advanceClock() {
     if (!clockHand.hasNext()) {
       clockHand = byInode.values().iterator();
@@ -318,7 +342,7 @@ public final class KernelNodes {
     List<Node> nodes = clockHand.next();
     if (nodes.stream().anyMatch(node -> node.isUsed)) {
       nodes.forEach(node -> node.isUsed = false);
-    } else {
+    } else if (aliased > nodesMax / 4 || nodes.stream().allMatch(node -> node.alias() == 0)) {
       forget(inodeOf(nodes.get(0).id));
     }
   }
@@ -328,6 +352,9 @@ public final class KernelNodes {
       byLocation.remove(node.location, node);
       node.record.remove();
       size--;
+      if (node.alias() != 0) {
+        aliased--;
+      }
     }
     byInode.remove(directory);
   }

@@ -84,6 +84,27 @@ class KernelNodesTest {
   }
 
   @Test
+  void a_moved_directory_keeps_its_node_through_a_scan_of_more_directories_than_fit() {
+    lookUp(QUEUED);
+    long workingDirectory = lookUp(RUNNING);
+    restart();
+    for (long inode = 100; inode < 10_000; inode++) {
+      nodes.assign(DONE, ByteString.copyFromUtf8("d" + inode), new InodeId(inode), true);
+    }
+    assertThat(lookUp(RUNNING)).isEqualTo(workingDirectory);
+  }
+
+  @Test
+  void moved_directories_do_not_grow_the_table_beyond_its_limit() {
+    for (long inode = 100; inode < 10_000; inode++) {
+      nodes.assign(QUEUED, NAME, new InodeId(inode), true);
+      nodes.assign(RUNNING, NAME, new InodeId(inode), true);
+    }
+    restart();
+    assertThat(state.inherited(RecordKind.DIRECTORY_NODE)).hasSizeLessThanOrEqualTo(2000);
+  }
+
+  @Test
   void a_full_table_keeps_the_directories_that_are_in_use() {
     lookUp(QUEUED);
     long moved = lookUp(RUNNING);
