@@ -27,6 +27,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -184,9 +185,10 @@ public final class ImportCommand extends MetaServerRequestCommand {
           Files.createDirectories(target.path());
         }
         try (TreeJobHandle job =
-            TreeJobHandle.start(
+            start(
                 dryRun ? target.existing() : target.path(),
-                request(source, from, target, patterns))) {
+                request(source, from, target, patterns),
+                !ImportSources.beforeMoves(latest.getFileSystem(), source).isEmpty())) {
           sender.startSending(job);
           return await(job, sender, report);
         }
@@ -217,7 +219,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
     }
   }
 
-  private TreeRequest request(
+  private ImportTree request(
       ImportSource source, S3Prefix from, TreeDestination target, ImportTree patterns)
       throws IOException {
     ImportTree.Builder tree =
@@ -232,7 +234,24 @@ public final class ImportCommand extends MetaServerRequestCommand {
     for (Path point : MountTable.mountPointsBelow(target.mount(), target.path())) {
       tree.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
     }
-    return TreeRequest.newBuilder().setThreads(threads).setImportObjects(tree).build();
+    return tree.build();
+  }
+
+  /** An older mount would not recognize the files of a moved source, and replace them. */
+  private TreeJobHandle start(Path directory, ImportTree tree, boolean hasMoved)
+      throws IOException {
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+    if (!hasMoved) {
+      return TreeJobHandle.start(directory, request.setImportObjects(tree).build());
+    }
+    TreeJobHandle job =
+        TreeJobHandle.startIfSupported(directory, request.setImportMovedObjects(tree).build());
+    if (job == null) {
+      throw new IOException(
+          "nothing was imported: the source has moved, and the mount runs an older version; run"
+              + " 'curvefs upgrade' on the mount, or mount again");
+    }
+    return job;
   }
 
   private int await(TreeJobHandle job, ImportSender sender, ImportReport report)

@@ -47,7 +47,10 @@ public final class SourceRegistryClient {
   public static ImportSource put(AdminClient client, String fileSystem, ImportSource source)
       throws IOException {
     PutSourceRequest.Builder put =
-        PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source);
+        PutSourceRequest.newBuilder()
+            .setKnowsMovedSources(true)
+            .setFileSystem(fileSystem)
+            .setSource(source);
     return client
         .callCoordinatorIfSupported(
             CoordinateRequest.newBuilder().setPutSource(put), "upgrade them to import files")
@@ -59,6 +62,7 @@ public final class SourceRegistryClient {
       throws IOException {
     PutSourceRequest.Builder put =
         PutSourceRequest.newBuilder()
+            .setKnowsMovedSources(true)
             .setFileSystem(fileSystem)
             .setSource(source)
             .setRestores(ImportSources.needsStoredId(source));

@@ -207,6 +207,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
+      case IMPORT_MOVED_OBJECTS -> new ImportJob(mount, request.getImportMovedObjects());
       case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
       case DIFF_SNAPSHOT ->
           new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));

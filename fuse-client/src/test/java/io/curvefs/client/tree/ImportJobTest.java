@@ -86,6 +86,7 @@ class ImportJobTest {
     cluster.createFileSystem(fileSystem);
     PutSourceRequest.Builder put =
         PutSourceRequest.newBuilder()
+            .setKnowsMovedSources(true)
             .setFileSystem(fileSystem)
             .setSource(ImportSource.newBuilder().setStore(cluster.bucket()).setPrefix("set/"));
     ImportSource source =
@@ -166,6 +167,7 @@ class ImportJobTest {
     // through another source, as an import of the whole bucket does
     PutSourceRequest.Builder put =
         PutSourceRequest.newBuilder()
+            .setKnowsMovedSources(true)
             .setFileSystem(move.getFileSystem())
             .setSource(moved.clone().clearPrefix());
     request.setSource(

@@ -187,7 +187,7 @@ final class GroupView {
     }
   }
 
-  static BackupReply page(RowSnapshot rows, BackupRead read) {
+  static BackupReply page(RowSnapshot rows, BackupRead read) throws ErrorCodeException {
     Comparator<ByteString> order = ByteString.unsignedLexicographicalComparator();
     List<ByteString> prefixes =
         read.getPrefixesCount() == 0
@@ -209,6 +209,7 @@ final class GroupView {
         }
       }
     }
+    MovedSourceGuard.check(read, reply.getRowsList());
     return reply.setLast(room > 0).build();
   }
 

@@ -322,7 +322,10 @@ public final class MetadataSnapshot implements AutoCloseable {
     while (!cursors.isEmpty()) {
       SnapshotReadCursor part = cursors.element();
       BackupRead.Builder read =
-          BackupRead.newBuilder().setAfter(part.after).addAllPrefixes(prefixes);
+          BackupRead.newBuilder()
+              .setAfter(part.after)
+              .addAllPrefixes(prefixes)
+              .setKnowsMovedSources(true);
       BackupReply reply = call(part, request(part.group).setRead(read));
       rows.take(
           part.group,

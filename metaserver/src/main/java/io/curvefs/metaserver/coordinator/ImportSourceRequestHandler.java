@@ -53,6 +53,9 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
           }
           requireSupport(tables);
           requireOutsideFileSystems(tables, given);
+          if (!request.getKnowsMovedSources()) {
+            requireNotMoved(fileSystem, given);
+          }
           ImportSource.Builder source = given.toBuilder().setNonce(newNonce());
           if (!request.getRestores()) {
             source.setId(ImportSources.idIn(fileSystem, given)).clearFormerLocations();
@@ -169,6 +172,20 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
     if (given.getSerializedSize() > 2 * SOURCE_BYTES_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_OBJECT_STORE, "the source's former locations are too long");
+    }
+  }
+
+  /**
+   * Every import registers its source first. An older one may run on an older mount, which would
+   * not recognize the files of a moved source, and replace them.
+   */
+  private static void requireNotMoved(FileSystem fileSystem, ImportSource source)
+      throws ErrorCodeException {
+    if (!ImportSources.beforeMoves(fileSystem, source).isEmpty()) {
+      throw new ErrorCodeException(
+          ErrorCode.WRONG_STATE,
+          "the source of %s has moved: run the command with curvefs 0.5 or later"
+              .formatted(ImportSources.url(source)));
     }
   }
 

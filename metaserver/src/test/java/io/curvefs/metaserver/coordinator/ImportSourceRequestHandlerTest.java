@@ -49,7 +49,11 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
 
   private static CoordinateRequest.Builder putting(String fileSystem, ImportSource.Builder source) {
     return CoordinateRequest.newBuilder()
-        .setPutSource(PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source));
+        .setPutSource(
+            PutSourceRequest.newBuilder()
+                .setFileSystem(fileSystem)
+                .setSource(source)
+                .setKnowsMovedSources(true));
   }
 
   private static CoordinateRequest.Builder removing(ImportSource source) {
@@ -187,6 +191,21 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
                 .getFormerLocationsList())
         .hasSize(16)
         .startsWith(ImportSources.location(first));
+  }
+
+  @Test
+  void an_older_command_may_use_only_sources_that_have_not_moved() throws Exception {
+    ask(moving(ask(putting("a", source("set/", "one"))).getSource(), "copy"));
+    CoordinateRequest.Builder old = putting("a", source("", "").setStore(store("copy", "one")));
+    old.getPutSourceBuilder().clearKnowsMovedSources();
+
+    for (String prefix : List.of("", "set/", "set/part/")) {
+      old.getPutSourceBuilder().getSourceBuilder().setPrefix(prefix);
+      assertThatThrownBy(() -> ask(old)).hasMessageContainingAll("has moved", "0.5 or later");
+    }
+    old.getPutSourceBuilder().getSourceBuilder().setPrefix("other/");
+    ask(old);
+    assertThat(sources()).hasSize(2);
   }
 
   @Test
