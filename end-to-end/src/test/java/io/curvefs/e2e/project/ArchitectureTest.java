@@ -481,7 +481,7 @@ class ArchitectureTest {
                                       "io.curvefs.cli.manual"))
                               .or(
                                   nameMatching(
-                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|VolumeFsCreateOptions)([$].*)?")))))
+                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|SourceMoveOptions|VolumeFsCreateOptions)([$].*)?")))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage("picocli..");
