@@ -260,6 +260,11 @@ public final class NamespaceClient {
     return known != null ? known : freshAttributes(inode);
   }
 
+  /** Whether an inode's attributes are cached, and are leased or have not expired. */
+  public boolean hasValidAttributes(InodeId inode) {
+    return cache.attributes(inode) != null;
+  }
+
   /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
   public Attributes attributesOrLast(InodeId inode) throws ErrorCodeException {
     return attributesOrLast(inode, meta.reads().operationTimeout());

@@ -18,6 +18,7 @@ public final class AttributeOperations {
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final KernelCacheTracker kernelCache;
+  private final StaleReadGuard staleReads;
   private final VfsOptions options;
 
   AttributeOperations(
@@ -25,11 +26,13 @@ public final class AttributeOperations {
       OpenFiles files,
       QuotaEnforcer quotas,
       KernelCacheTracker kernelCache,
+      StaleReadGuard staleReads,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
     this.quotas = quotas;
     this.kernelCache = kernelCache;
+    this.staleReads = staleReads;
     this.options = options;
   }
 
@@ -38,7 +41,7 @@ public final class AttributeOperations {
     FileIo open = files.find(inode);
     return open == null
         ? fetchAndRecordAttributes(inode)
-        : open.withUncommitted(() -> fetchAndRecordAttributes(inode));
+        : open.withUncommitted(() -> record(staleReads.attributesOfOpenFile(inode)));
   }
 
   /**
@@ -47,10 +50,14 @@ public final class AttributeOperations {
    * and a metaserver outage must not block them.
    */
   private Attributes fetchAndRecordAttributes(InodeId inode) throws ErrorCodeException {
-    Attributes attributes =
+    return record(
         inode.equals(options.root())
             ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
-            : kernelCache.passthrough().apply(namespace.attributes(inode));
+            : namespace.attributes(inode));
+  }
+
+  private Attributes record(Attributes current) {
+    Attributes attributes = kernelCache.passthrough().apply(current);
     kernelCache.recordAttributes(attributes);
     return attributes;
   }

@@ -184,6 +184,13 @@ final class OpenFiles {
       return file.unverified.contains(this);
     }
 
+    /** Records attributes that were requested from the metaserver after the open. */
+    void onRevalidated(Attributes fetched) {
+      if (fetched.dataVersion() == version) {
+        file.unverified.remove(this);
+      }
+    }
+
     /** Whether these attributes may show a change that preceded the open. */
     boolean isOutdatedBy(Attributes now) {
       return now.dataVersion() != version && isUnverified();
@@ -359,6 +366,15 @@ final class OpenFiles {
       if (file != null) {
         file.unverified.clear();
       }
+    }
+  }
+
+  /** Returns a copy of the file's {@linkplain FileHandle#isUnverified unverified} handles. */
+  List<FileHandle> unverifiedHandles(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState file = files.get(inode);
+      return file == null ? List.of() : List.copyOf(file.unverified);
     }
   }
 

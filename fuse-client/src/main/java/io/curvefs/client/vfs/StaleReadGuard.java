@@ -7,6 +7,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import java.util.List;
 
 /**
  * Keeps the reader of an open that was not revalidated from combining two versions of a file.
@@ -51,6 +52,23 @@ public final class StaleReadGuard {
     }
   }
 
+  /**
+   * Like {@link NamespaceClient#attributes}. If that takes a request, the response verifies the
+   * earlier opens of the same version, so that their readers can follow a file that grows later.
+   */
+  Attributes attributesOfOpenFile(InodeId inode) throws ErrorCodeException {
+    List<OpenFiles.FileHandle> earlier =
+        namespace.options().openCache().isZero() || namespace.hasValidAttributes(inode)
+            ? List.of()
+            : files.unverifiedHandles(inode);
+    if (earlier.isEmpty()) {
+      return namespace.attributes(inode);
+    }
+    Attributes fetched = namespace.freshAttributes(inode);
+    earlier.forEach(open -> open.onRevalidated(fetched));
+    return fetched;
+  }
+
   private static ErrorCodeException changed(InodeId inode) {
     return new ErrorCodeException(
         ErrorCode.ESTALE, "another host has changed inode " + inode + ": open it again");
@@ -63,7 +81,7 @@ public final class StaleReadGuard {
   public void beforeAttributes(long handle) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
     if (open.isUnverified()) {
-      check(open, kernelCache.passthrough().apply(namespace.attributes(open.data.inode())));
+      check(open, kernelCache.passthrough().apply(attributesOfOpenFile(open.data.inode())));
     }
   }
 

@@ -55,13 +55,14 @@ public final class Vfs {
     SiblingReadAhead siblings = data.siblings();
     this.kernelCache = kernelCache;
     this.quotas = new QuotaEnforcer(namespace, files);
-    this.attributes = new AttributeOperations(namespace, files, quotas, kernelCache, options);
+    this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
+    this.attributes =
+        new AttributeOperations(namespace, files, quotas, kernelCache, staleReads, options);
     this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
     this.paths = new NameResolver(namespace, attributes::get, siblings.directories(), nodes);
     this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
     this.entries = new EntryOperations(namespace, paths, files, quotas, listingFilter, options);
     this.locks = new FileLocks(namespace, files, kernelCache);
-    this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
     this.handles =
         new HandleOperations(namespace, files, entries, locks, kernelCache, staleReads, options);
     ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);

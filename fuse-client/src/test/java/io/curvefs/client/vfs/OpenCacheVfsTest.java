@@ -345,6 +345,35 @@ class OpenCacheVfsTest {
   }
 
   @Test
+  void a_cached_open_follows_a_growing_file_once_a_stat_has_confirmed_its_version()
+      throws IOException {
+    InodeId inode = knownAndClosed("one");
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
+    mount.namespace.expire(inode);
+    mount.vfs.attributes().get(inode);
+
+    overwrite(other, inode, "one two");
+    mount.namespace.expire(inode);
+    mount.vfs.staleReads().beforeAttributes(handle);
+    mount.vfs.attributes().get(inode);
+    assertThat(read(mount, handle)).isEqualTo("one two");
+    mount.vfs.handles().release(handle);
+  }
+
+  @Test
+  void a_stat_does_not_confirm_a_cached_open_of_an_outdated_version() throws IOException {
+    InodeId inode = knownAndClosed("one");
+    overwrite(other, inode, "TWO and more");
+    long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
+    mount.vfs.attributes().get(inode); // from the cache
+    mount.namespace.expire(inode);
+    mount.vfs.attributes().get(inode);
+
+    assertStale(() -> read(mount, handle));
+    mount.vfs.handles().release(handle);
+  }
+
+  @Test
   void a_cached_open_survives_eviction_and_sees_the_writes_of_its_own_mount() throws IOException {
     InodeId inode = knownAndClosed("one");
     long handle = mount.vfs.handles().open(inode, OpenMode.READ).handle();
