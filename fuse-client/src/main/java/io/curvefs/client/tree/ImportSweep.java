@@ -79,7 +79,7 @@ final class ImportSweep {
     return entries > 0 && removed.get() == entries;
   }
 
-  /** Returns null if the directory is gone, or the caller may not list it. */
+  /** Returns null if the directory is gone or in a snapshot, or if the caller may not list it. */
   private @Nullable ReadReply list(InodeId id, ByteString after, String prefix)
       throws ErrorCodeException {
     ReadReply page;
@@ -89,6 +89,9 @@ final class ImportSweep {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
+      return null;
+    }
+    if (page.getInodes(0).getExtras().hasSnapshot()) {
       return null;
     }
     if (context.job.caller().may(page.getInodes(0), JobCaller.READ | JobCaller.SEARCH)) {

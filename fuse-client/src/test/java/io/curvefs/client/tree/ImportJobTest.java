@@ -556,6 +556,24 @@ class ImportJobTest {
   }
 
   @Test
+  void delete_does_not_walk_the_snapshots_in_the_destination() throws IOException {
+    String[] objects = IntStream.range(0, 20).mapToObj(i -> "d/" + i + "/f").toArray(String[]::new);
+    run(objects);
+    request.setDelete(true);
+    double withoutSnapshot = listingsOf(objects);
+    snapshot("d");
+
+    // One more for d.snapshots, and one for the top of the snapshot.
+    assertThat(listingsOf(objects)).isEqualTo(withoutSnapshot + 2);
+  }
+
+  private double listingsOf(String... objects) throws IOException {
+    double before = mount.requests("LIST_DIRECTORY");
+    run(objects);
+    return mount.requests("LIST_DIRECTORY") - before;
+  }
+
+  @Test
   void files_from_the_trash_follow_their_source_unless_they_were_edited() throws IOException {
     mount.close();
     cluster.setTrash(3600);
