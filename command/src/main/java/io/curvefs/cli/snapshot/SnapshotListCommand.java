@@ -92,6 +92,9 @@ public final class SnapshotListCommand implements Callable<Integer> {
       JsonOutput.print(objects);
     } else if (objects.isEmpty()) {
       System.out.println(TerminalEscaper.escape(directory) + " has no snapshots");
+      if (!recursive) {
+        System.err.println("curvefs: add --recursive to find the snapshots of its subdirectories");
+      }
     } else {
       System.out.print(table);
     }

@@ -206,6 +206,8 @@ class SnapshotCreateTest {
 
     assertThat(Shell.tryBash(top, "rm -r locked").err()).contains("not empty");
     assertThat(mount.log()).contains("hidden snapshot directory 'b.snapshots'");
+    assertThat(curvefs("snapshot", "list", top.resolve("locked")).ok().err())
+        .contains("add --recursive");
     assertThat(curvefs("remove", top.resolve("locked")).err())
         .contains("locked/b.snapshots/v2", "snapshot delete");
     curvefs("snapshot", "delete", top.resolve("locked/b"), "v2").ok();
