@@ -3,6 +3,8 @@ package io.curvefs.cli.support;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountTable;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateReply;
@@ -11,6 +13,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -89,6 +92,43 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
 
   public AdminClient connect() {
     return new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
+  }
+
+  /**
+   * Whether a command must go through a mount, because the cluster requires a token and this user
+   * has none for the mount's file system. False if the user has specified a token.
+   */
+  public boolean lacksToken(MountTable.MountEntry mount) throws IOException {
+    if (tokens().isExplicit()) {
+      return false;
+    }
+    MountSourceAddress source = MountSourceAddress.parse(mount.source());
+    List<HostPort> servers =
+        inheritedOption("--meta", null) == null ? source.servers() : metaservers();
+    try (AdminClient client =
+        new AdminClient(servers, ClientCredentials.of(tokens(), source.fileSystem()))) {
+      client.route(source.fileSystem(), AdminClient.DEFAULT_TIMEOUT);
+      return false;
+    } catch (ErrorCodeException e) {
+      if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.EACCES) {
+        return true;
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * Adds advice to the error for a missing token, and returns other errors unchanged.
+   *
+   * @param form the command that needs no token, such as "summary PATH"
+   */
+  public static ErrorCodeException suggestPathForm(ErrorCodeException failure, String form) {
+    return failure.errorCode() != ErrorCode.NO_TOKEN
+        ? failure
+        : new ErrorCodeException(
+            ErrorCode.NO_TOKEN,
+            "%s. With a path in a mount, 'curvefs %s' needs no token"
+                .formatted(failure.getMessage(), form));
   }
 
   /** Like {@link AdminClient#callCoordinator}, over a temporary connection. */
