@@ -110,7 +110,7 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
       client.route(source.fileSystem(), AdminClient.DEFAULT_TIMEOUT);
       return false;
     } catch (ErrorCodeException e) {
-      if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.EACCES) {
+      if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED) {
         return true;
       }
       throw e;
