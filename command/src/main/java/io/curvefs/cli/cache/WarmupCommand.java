@@ -22,8 +22,8 @@ import picocli.CommandLine.Command;
       "Prefetch files into the cache. The target is this host's disk cache, the shared"
           + " memcached servers, or both.",
       "Jobs run in the mount process: they continue after this command exits, and"
-          + " resume after a remount or a crash. Users other than root need write permission"
-          + " on the mount point."
+          + " resume after a remount or a crash. Every user can warm and check the"
+          + " files that they may read."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -3,13 +3,15 @@ package io.curvefs.cli.cache;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.WarmupControlClient.JobSubmission;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.warmup.WarmupListParser;
 import io.curvefs.client.warmup.WarmupPathListReader;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * bytes, so each byte is held as one ISO 8859-1 character.
  */
 final class WarmupPathTranslator {
-  private static final int LINE_BYTES_MAX = 64 << 10;
+
   private static final Charset BYTES = StandardCharsets.ISO_8859_1;
 
   private final String root;
@@ -47,7 +49,8 @@ final class WarmupPathTranslator {
       }
     }
     if (list != null) {
-      for (String line = line(list, end); line != null; line = line(list, end)) {
+      WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
+      for (String line = next(list, parser); line != null; line = next(list, parser)) {
         try {
           return containing(FileNameCodec.of(line.getBytes(BYTES)));
         } catch (IOException e) {
@@ -85,29 +88,29 @@ final class WarmupPathTranslator {
    * @param end the line terminator: newline or NUL
    */
   void addList(InputStream list, char end, JobSubmission request) throws IOException {
-    for (String line = line(list, end); line != null; line = line(list, end)) {
+    WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
+    for (String line = next(list, parser); line != null; line = next(list, parser)) {
       request.add(toMountPath(line).getBytes(BYTES));
     }
   }
 
-  /** Returns the next non-empty line, or null at the end. */
-  private static @Nullable String line(InputStream list, char end) throws IOException {
-    ByteArrayOutputStream line = new ByteArrayOutputStream();
-    while (true) {
-      int b = list.read();
-      if (b < 0 || b == end) {
-        if (line.size() > 0) {
-          return line.toString(BYTES);
-        }
-        if (b < 0) {
-          return null;
-        }
-      } else if (b == 0 || line.size() >= LINE_BYTES_MAX) {
-        throw new IOException(
-            "the list has a line that is not a valid path: if it is NUL-separated, pass --null");
-      } else {
-        line.write(b);
-      }
+  /** Returns the next path of a list, or null at the end. */
+  private static @Nullable String next(InputStream list, WarmupListParser parser)
+      throws IOException {
+    String path = parser.poll();
+    for (int read = 0; path == null && read >= 0; path = parser.poll()) {
+      read = list.read();
+      parser.accept(read);
+    }
+    return path;
+  }
+
+  private static boolean exists(String path) {
+    try {
+      return Files.exists(
+          FileNameCodec.path(FileNameCodec.of(path.getBytes(BYTES))), LinkOption.NOFOLLOW_LINKS);
+    } catch (InvalidPathException e) {
+      return false;
     }
   }
 

@@ -354,17 +354,18 @@ class WarmupTest {
   }
 
   @Test
-  void who_may_only_read_the_root_commands_nothing_and_learns_no_names() throws IOException {
+  void a_user_who_may_only_read_the_root_neither_sees_nor_cancels_the_jobs_of_others()
+      throws IOException {
     filled("read-only", random(10, 8));
     String job = warmup("add", readOnly.path("read-only"), "-d").ok().out().strip();
     Shell.Result end = warmup("status", job, "--mount", readOnly.root(), "--watch").ok();
     assertThat(end.out()).contains("cached 10 files");
 
-    assertThat(asOther("--clear-groups", "jobs")).contains("curvefs.warmup.jobs=");
+    assertThat(asOther("--clear-groups", "jobs")).contains("curvefs.warmup.jobs=\"[]\"");
     String cancel =
         "say.cancel." + Base64.getUrlEncoder().withoutPadding().encodeToString(job.getBytes(UTF_8));
     for (String attribute : List.of(cancel, "failed." + job + ".0", "skipped." + job + ".0")) {
-      assertThat(asOther("--clear-groups", attribute)).contains("Permission denied");
+      assertThat(asOther("--clear-groups", attribute)).contains("No such attribute");
       assertThat(asOther("--groups=0", attribute)).contains(attribute + "=");
     }
   }

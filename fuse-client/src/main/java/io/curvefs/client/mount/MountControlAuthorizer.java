@@ -59,15 +59,21 @@ final class MountControlAuthorizer {
       if (!caller.isKnown() && (sets || !name.startsWith(TreeJobs.LOCATIONS))) {
         throw new ErrorCodeException(UNKNOWN_CALLER);
       }
-    } else if (sets
-        || name.startsWith(MountControlHandler.DROP_CACHES_VIA_GET)
-        || WarmupProtocol.isPrivileged(name)) {
-      // A warmup request is confined to the inode that receives it. Others affect the whole mount.
-      boolean isConfined = name.startsWith(WarmupProtocol.PREFIX) && !name.equals(WarmupXattrs.OP);
-      if (!isConfined || !manages(caller, inode)) {
+    } else if (name.startsWith(WarmupProtocol.PREFIX)) {
+      // So does a warmup. Unknown callers share their jobs, and need write access to the directory.
+      if (!caller.isKnown()
+          && (sets || WarmupProtocol.isPrivileged(name))
+          && (name.equals(WarmupXattrs.OP) || !manages(caller, inode))) {
         require(caller);
       }
+    } else if (sets || name.startsWith(MountControlHandler.DROP_CACHES_VIA_GET)) {
+      require(caller);
     }
+  }
+
+  /** Whether the caller is root or the user who mounted. */
+  boolean isAdmin(CallerCredentials caller) {
+    return caller.uid() == 0 || caller.uid() == mountUid;
   }
 
   /**
@@ -94,9 +100,7 @@ final class MountControlAuthorizer {
   }
 
   private boolean manages(CallerCredentials caller, InodeId directory) throws ErrorCodeException {
-    return caller.uid() == 0
-        || caller.uid() == mountUid
-        || mayWrite(caller, inodes.attributes(directory));
+    return isAdmin(caller) || mayWrite(caller, inodes.attributes(directory));
   }
 
   /**

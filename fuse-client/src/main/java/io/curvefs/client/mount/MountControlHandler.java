@@ -43,9 +43,6 @@ final class MountControlHandler implements ControlXattrs {
   /** Asks for a handover to a new worker. The rest of the name identifies that worker's socket. */
   static final String HANDOVER = PREFIX + "handover.";
 
-  /** Reports why warmup is currently unavailable; empty if it is available. */
-  static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
-
   private final String bucket;
   private final String accessLog;
 
@@ -107,8 +104,9 @@ final class MountControlHandler implements ControlXattrs {
   }
 
   @Override
-  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String given)
       throws IOException {
+    String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, false);
     if (TreeJobs.serves(name, false)) {
       return trees.get(caller, inode, name);
@@ -155,8 +153,9 @@ final class MountControlHandler implements ControlXattrs {
   }
 
   @Override
-  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+  public boolean set(CallerCredentials caller, InodeId inode, String given, ByteString value)
       throws IOException {
+    String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, true);
     if (TreeJobs.serves(name, true)) {
       return trees.set(caller, inode, name, value);

@@ -12,9 +12,12 @@ import io.curvefs.client.meta.ListingFilter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.text.ProcFiles;
+import io.curvefs.client.tree.CallerProcess;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
 import io.curvefs.client.warmup.MountWarmupNamespace;
+import io.curvefs.client.warmup.WarmupCaller;
 import io.curvefs.client.warmup.WarmupControlHandler;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.client.warmup.WarmupJobScheduler;
@@ -48,6 +51,9 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private static final int READ_BYTES = 1 << 20;
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+  /** The position of the device number in a line of mountinfo; see proc(5). */
+  private static final int DEVICE_FIELD = 2;
+
   private final NamespaceClient namespace;
   private final FileIoProvider data;
   private final @Nullable WarmupCacheAccess tiers;
@@ -56,6 +62,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final Path mountPoint;
   private final Path directory;
   private final MountControlAuthorizer authorizer;
+  private final boolean acls;
   private final long transferBytes;
   private final MeterRegistry registry;
 
@@ -95,6 +102,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
             namespace.meta().fileSystem().getUuid(),
             mountPoint);
     this.authorizer = authorizer;
+    this.acls = options.acls();
     this.transferBytes = transferBytes;
     this.registry = registry;
   }
@@ -198,9 +206,11 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
     return switch (name) {
-      case WarmupXattrs.OP -> open().curveFs.get(inode);
-      case WarmupXattrs.LIST -> open().curveFs.list();
-      case MountControlHandler.PROBLEM -> ByteString.copyFromUtf8(unavailableReason());
+      case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller), inode);
+      case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller));
+      case WarmupProtocol.PREFIX + WarmupProtocol.PROBE -> ByteString.EMPTY;
+      case WarmupProtocol.PREFIX + WarmupProtocol.PROBLEM ->
+          ByteString.copyFromUtf8(unavailableReason());
       default ->
           open()
               .attributes
@@ -212,7 +222,11 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws IOException {
     if (name.equals(WarmupXattrs.OP)) {
-      open().curveFs.set(inode, value);
+      // The paths start at the mount's root, which a bind mount may hide from the caller.
+      if (!inode.equals(root) && !hasWholeMount(caller)) {
+        authorizer.require(caller);
+      }
+      open().curveFs.set(warmupCaller(caller), inode, value);
       return true;
     }
     return open()
@@ -221,7 +235,28 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   }
 
   private Scope scope(CallerCredentials caller, InodeId inode) {
-    return inode.equals(root) ? Scope.ROOT : new Scope(inode, () -> authorizer.admits(caller));
+    return new Scope(inode.equals(root) ? null : inode, warmupCaller(caller));
+  }
+
+  /** Root keeps its privileges in another pid namespace, where they cannot be verified. */
+  private WarmupCaller warmupCaller(CallerCredentials caller) {
+    return new WarmupCaller(
+        caller.uid(),
+        authorizer.isAdmin(caller),
+        () -> authorizer.admits(caller),
+        () -> CallerProcess.of(caller, caller.uid() == 0, acls).credentials());
+  }
+
+  /** Whether the caller's mount table has this mount, rather than only bind mounts of its parts. */
+  private boolean hasWholeMount(CallerCredentials caller) {
+    String point = " / " + mountPoint.toString().replace(" ", "\\040") + " ";
+    String table = ProcFiles.read(Path.of("/proc", Integer.toString(caller.thread()), "mountinfo"));
+    return ProcFiles.lines(ProcFiles.read(Path.of("/proc/self/mountinfo")))
+        .filter(line -> line.contains(point) && line.contains(" - fuse.curvefs "))
+        .reduce((below, above) -> above)
+        .map(line -> line.split(" ", -1)[DEVICE_FIELD])
+        .filter(device -> table.contains(" " + device + " / "))
+        .isPresent();
   }
 
   @Override

@@ -30,6 +30,9 @@ public final class WarmupControlClient {
   private final ControlChannel channel;
   private boolean readOnly;
 
+  /** The prefix of the attributes that the mount supports; null until it is known. */
+  private @Nullable String prefix;
+
   public WarmupControlClient(MountControlClient mount) {
     this.mount = mount;
     this.channel = new ControlChannel(mount.root(), this::failure);
@@ -40,6 +43,16 @@ public final class WarmupControlClient {
     Objects.requireNonNull(LibC.INSTANCE);
     byte[] unused =
         WarmupProtocol.json(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK));
+  }
+
+  private String prefix() throws IOException {
+    if (prefix == null) {
+      byte[] probe =
+          channel.find(
+              WarmupProtocol.SYSTEM_PREFIX + WarmupProtocol.PROBE, Errno.EOPNOTSUPP, Errno.ENODATA);
+      prefix = probe == null ? WarmupProtocol.PREFIX : WarmupProtocol.SYSTEM_PREFIX;
+    }
+    return prefix;
   }
 
   public MountControlClient mount() {
@@ -84,7 +97,7 @@ public final class WarmupControlClient {
 
     private AddResponse response() throws IOException {
       return WarmupProtocol.parse(
-          channel.get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token), AddResponse.class);
+          channel.get(prefix() + WarmupProtocol.ANSWER + token), AddResponse.class);
     }
 
     private void flush() throws IOException {
@@ -135,11 +148,17 @@ public final class WarmupControlClient {
    */
   private IOException failure(int errno) {
     IOException failure = mount.failure(errno);
-    if (errno != ErrorCode.EIO.code()) {
+    if ((errno == Errno.EACCES || errno == Errno.EPERM) && WarmupProtocol.PREFIX.equals(prefix)) {
+      return new AttributeException(
+          failure.getMessage()
+              + ", because the mount runs an older version: run 'curvefs upgrade' on it, or remount it",
+          errno);
+    }
+    if (errno != ErrorCode.EIO.code() || prefix == null) {
       return failure;
     }
     try {
-      String problem = mount.get(MountControlHandler.PROBLEM);
+      String problem = mount.get(prefix + WarmupProtocol.PROBLEM);
       return problem.isEmpty()
           ? failure
           : new IOException("the mount at " + mount.root() + ": " + problem, failure);
@@ -154,10 +173,10 @@ public final class WarmupControlClient {
    */
   private boolean sendCommand(String verb, byte[] value) throws IOException {
     if (readOnly) {
-      channel.get(WarmupProtocol.readOnlyCommandName(verb, value));
+      channel.get(prefix() + WarmupProtocol.readOnlyCommandName(verb, value));
       return true;
     }
-    readOnly = !channel.set(WarmupProtocol.PREFIX + verb, value, Errno.EROFS);
+    readOnly = !channel.set(prefix() + verb, value, Errno.EROFS);
     return !readOnly;
   }
 
@@ -174,7 +193,7 @@ public final class WarmupControlClient {
   }
 
   private byte @Nullable [] find(String name) throws IOException {
-    return channel.find(WarmupProtocol.PREFIX + name, Errno.ENODATA);
+    return channel.find(prefix() + name, Errno.ENODATA);
   }
 
   /** Cancels a job. Returns false if it does not exist. */
@@ -201,7 +220,6 @@ public final class WarmupControlClient {
   }
 
   private ResultPage records(String what, int id, long offset) throws IOException {
-    return WarmupProtocol.parseRecords(
-        channel.get(WarmupProtocol.PREFIX + what + id + "." + offset));
+    return WarmupProtocol.parseRecords(channel.get(prefix() + what + id + "." + offset));
   }
 }

@@ -83,7 +83,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
   private static final String ADMIN_TICKET_PREFIX = "admin-";
-  private static final int JOBS_MAX = 256;
+  private static final int JOBS_MAX = 512;
   private static final JobQueue QUEUE = new JobQueue(JOBS_MAX, TreeJobContext::newThread);
   private static final int TICKETS_MAX = 10_000;
 
@@ -97,7 +97,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   private final boolean readOnly;
   private final boolean acls;
-  private final JobScheduler<String, RunningJob> jobs = new JobScheduler<>(RunningJob::run);
+  private final JobScheduler<String, RunningJob> jobs =
+      new JobScheduler<>(JOBS_MAX, job -> job.caller.credentials().uid(), RunningJob::run);
   private final Cache<String, InodeId> tickets;
 
   /** Stops while the mount is paused, because no command can reach it then. */
@@ -372,7 +373,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     jobs.all().removeIf(job -> job.context.isDone() && job.isAbandoned());
     TreeServices mount = services;
-    if (mount == null || jobs.all().size() >= JOBS_MAX) {
+    if (mount == null || !jobs.hasRoomFor(caller.uid())) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     if (mount.namespace().state().currentRequest().isResent()) {

@@ -19,6 +19,9 @@ public interface ControlXattrs {
    */
   String TREE_PREFIX = "system.curvefs.tree.";
 
+  /** The attributes of warmups in the system namespace; see {@link #TREE_PREFIX}. */
+  String WARMUP_PREFIX = "system.curvefs.warmup.";
+
   /**
    * The one attribute of tree jobs in the trusted namespace, which the kernel lets a caller read
    * only with CAP_SYS_ADMIN.

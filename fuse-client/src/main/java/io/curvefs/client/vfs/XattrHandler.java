@@ -55,6 +55,7 @@ public final class XattrHandler {
     String text = name.toStringUtf8();
     boolean isRoot = inode.equals(options.root());
     return text.startsWith(ControlXattrs.TREE_PREFIX)
+        || text.startsWith(ControlXattrs.WARMUP_PREFIX)
         || text.startsWith(ControlXattrs.ACTIVITY)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))

@@ -88,6 +88,7 @@ final class BulkPathResolver {
   private void list(ByteString path, CachedListing directory) throws IOException {
     directory.lookups = 0;
     Attributes parent = paths.resolve(path.isEmpty() ? WarmupPathResolver.ROOT : path);
+    paths.requireSearchable(parent); // only names that the user supplies are returned
     PageWithAttributes page = tree.list(parent.id(), directory.end);
     evictToFit(directory, page.entries().size());
     for (EntryWithAttributes child : page.entries()) {

@@ -3,7 +3,9 @@ package io.curvefs.client.warmup;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
+import io.curvefs.client.warmup.WarmupJobScheduler.Upload;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -12,7 +14,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** The mount's side of the {@link WarmupProtocol} protocol. Thread-safe. */
@@ -23,14 +24,14 @@ public final class WarmupControlHandler {
   private static final int JOBS_BYTES_MAX = 63 << 10;
 
   private final WarmupJobScheduler jobs;
-  private final Cache<String, AddResponse> responses =
+  private final Cache<Upload, AddResponse> responses =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
   /** The request of each list being uploaded, parsed from the bytes before its first NUL. */
-  private final Cache<String, WarmupJobRequest> requests =
+  private final Cache<Upload, WarmupJobRequest> requests =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
-  private final Cache<String, ByteString> heads =
+  private final Cache<Upload, ByteString> heads =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
   /**
@@ -38,34 +39,37 @@ public final class WarmupControlHandler {
    *
    * @param directory the inode that received the request, or null for the mount's root. Other
    *     inodes expose only the jobs that were submitted through them.
-   * @param managesCache whether the caller may pin and evict, which affects other users
    */
-  public record Scope(@Nullable InodeId directory, BooleanSupplier managesCache) {
-    public static final Scope ROOT = new Scope(null, () -> true);
+  public record Scope(@Nullable InodeId directory, WarmupCaller caller) {
+    private Optional<WarmupJobStatus> view(SavedWarmupJob job) {
+      WarmupSubtree subtree = job.status().request().subtree();
+      return directory == null || (subtree != null && subtree.inode() == directory.value())
+          ? caller.view(job)
+          : Optional.empty();
+    }
 
-    private boolean contains(WarmupJobStatus job) {
-      WarmupSubtree subtree = job.request().subtree();
-      return directory == null || (subtree != null && subtree.inode() == directory.value());
+    private Upload upload(String token) {
+      return new Upload(caller.uid(), token);
     }
 
     private WarmupJobRequest confine(WarmupJobRequest request) throws IOException {
-      if (directory == null) {
-        return request.withSubtree(null);
-      }
-      WarmupSubtree subtree = request.subtree();
-      if (subtree == null) {
-        throw new IOException("a request to a subdirectory must name its mount point");
-      }
       boolean affectsOthers =
           switch (request.kind()) {
             case ADD -> request.pin();
             case CHECK -> false;
             case EVICT, UNPIN -> true;
           };
-      if (affectsOthers && !managesCache.getAsBoolean()) {
+      if (affectsOthers && !caller.managesCache().getAsBoolean()) {
         throw new IOException(
             "permission denied: --pin, unpin and evict require write access to the root directory"
                 + " of the whole mount");
+      }
+      if (directory == null) {
+        return request.withSubtree(null);
+      }
+      WarmupSubtree subtree = request.subtree();
+      if (subtree == null) {
+        throw new IOException("a request to a subdirectory must name its mount point");
       }
       return request.withSubtree(new WarmupSubtree(directory.value(), subtree.mountPoint()));
     }
@@ -88,14 +92,15 @@ public final class WarmupControlHandler {
       return jobsBefore(scope, number(name, WarmupProtocol.JOBS_BEFORE));
     }
     if (name.startsWith(WarmupProtocol.JOB)) {
-      Optional<WarmupJobStatus> job = jobs.status(number(name, WarmupProtocol.JOB));
-      return job.filter(scope::contains)
+      return jobs.find(number(name, WarmupProtocol.JOB))
+          .flatMap(scope::view)
           .map(WarmupProtocol::json)
           .map(ByteString::copyFrom)
           .orElse(null);
     }
     if (name.startsWith(WarmupProtocol.ANSWER)) {
-      AddResponse answer = responses.getIfPresent(name.substring(WarmupProtocol.ANSWER.length()));
+      AddResponse answer =
+          responses.getIfPresent(scope.upload(name.substring(WarmupProtocol.ANSWER.length())));
       return answer == null ? null : ByteString.copyFrom(WarmupProtocol.json(answer));
     }
     if (name.startsWith(WarmupProtocol.FAILED)) {
@@ -114,11 +119,10 @@ public final class WarmupControlHandler {
     return null;
   }
 
-  private int requireVisible(Scope scope, int job) throws ErrorCodeException {
-    if (scope.directory != null && jobs.status(job).filter(scope::contains).isEmpty()) {
-      throw new ErrorCodeException(ErrorCode.ENODATA);
-    }
-    return job;
+  private SavedWarmupJob requireVisible(Scope scope, int id) throws ErrorCodeException {
+    return jobs.find(id)
+        .filter(job -> scope.view(job).isPresent())
+        .orElseThrow(() -> new ErrorCodeException(ErrorCode.ENODATA));
   }
 
   private static int number(String name, String prefix) throws ErrorCodeException {
@@ -133,10 +137,11 @@ public final class WarmupControlHandler {
       throws IOException {
     String[] both = jobAndOffset.split("\\.", 2);
     try {
+      int id = Integer.parseInt(both[0]);
       return WarmupProtocol.records(
-          source.read(
-              requireVisible(scope, Integer.parseInt(both[0])),
-              Long.parseLong(both[both.length - 1])));
+          scope.caller.seesDetailsOf(requireVisible(scope, id))
+              ? source.read(id, Long.parseLong(both[both.length - 1]))
+              : new ResultPage(List.of(), List.of(), 0));
     } catch (NumberFormatException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
@@ -145,7 +150,10 @@ public final class WarmupControlHandler {
   /** Returns the most recent jobs with an id below the given one, as many as fit in an xattr. */
   private ByteString jobsBefore(Scope scope, int id) {
     List<WarmupJobStatus> before =
-        jobs.list().stream().filter(job -> job.id() < id && scope.contains(job)).toList();
+        jobs.all().stream()
+            .filter(job -> job.status().id() < id)
+            .flatMap(job -> scope.view(job).stream())
+            .toList();
     int first = before.size();
     int bytes = 0;
     while (first > 0) {
@@ -165,10 +173,10 @@ public final class WarmupControlHandler {
    */
   public boolean set(Scope scope, String name, ByteString value) throws IOException {
     switch (name) {
-      case WarmupProtocol.PART -> part(value);
-      case WarmupProtocol.ADD -> add(scope, value.toStringUtf8());
+      case WarmupProtocol.PART -> part(scope, value);
+      case WarmupProtocol.ADD -> add(scope, scope.upload(value.toStringUtf8()));
       case WarmupProtocol.CANCEL -> {
-        if (!jobs.cancel(requireVisible(scope, number(value.toStringUtf8(), "")))) {
+        if (!jobs.cancel(requireVisible(scope, number(value.toStringUtf8(), "")).status().id())) {
           throw new ErrorCodeException(ErrorCode.ENODATA);
         }
       }
@@ -179,33 +187,33 @@ public final class WarmupControlHandler {
     return true;
   }
 
-  private void part(ByteString value) throws IOException {
+  private void part(Scope scope, ByteString value) throws IOException {
     int newline = indexOf(value, '\n');
     if (newline < 0) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    String token = value.substring(0, newline).toStringUtf8();
+    Upload upload = scope.upload(value.substring(0, newline).toStringUtf8());
     ByteString bytes = value.substring(newline + 1);
-    if (requests.getIfPresent(token) == null) {
-      ByteString before = heads.getIfPresent(token);
+    if (requests.getIfPresent(upload) == null) {
+      ByteString before = heads.getIfPresent(upload);
       ByteString head = before == null ? bytes : before.concat(bytes);
       int nul = indexOf(head, '\0');
       if (nul < 0) {
         if (head.size() > WarmupProtocol.PART_BYTES) {
           throw new ErrorCodeException(ErrorCode.E2BIG);
         }
-        heads.put(token, head);
+        heads.put(upload, head);
         return;
       }
-      heads.invalidate(token);
+      heads.invalidate(upload);
       byte[] json = head.substring(0, nul).toByteArray();
-      requests.put(token, WarmupProtocol.parse(json, WarmupJobRequest.class));
+      requests.put(upload, WarmupProtocol.parse(json, WarmupJobRequest.class));
       bytes = head.substring(nul + 1);
     }
     try {
-      jobs.upload(token, bytes);
+      jobs.upload(upload, bytes);
     } catch (IOException e) {
-      responses.put(token, new AddResponse(0, String.valueOf(e.getMessage())));
+      responses.put(upload, new AddResponse(0, String.valueOf(e.getMessage())));
       throw new ErrorCodeException(ErrorCode.ENOSPC, String.valueOf(e.getMessage()));
     }
   }
@@ -214,9 +222,9 @@ public final class WarmupControlHandler {
     return bytes.toString(StandardCharsets.ISO_8859_1).indexOf(wanted);
   }
 
-  private void add(Scope scope, String token) throws IOException {
-    WarmupJobRequest request = requests.getIfPresent(token);
-    requests.invalidate(token);
+  private void add(Scope scope, Upload upload) throws IOException {
+    WarmupJobRequest request = requests.getIfPresent(upload);
+    requests.invalidate(upload);
     AddResponse answer;
     try {
       if (request == null) {
@@ -224,11 +232,13 @@ public final class WarmupControlHandler {
             "the mount has not received the request, or was restarted meanwhile: check with"
                 + " 'curvefs warmup list', and run the command again");
       }
-      answer = new AddResponse(jobs.add(scope.confine(request), token, null), "");
+      answer =
+          new AddResponse(
+              jobs.add(scope.confine(request), scope.caller.asOwner(), upload.token(), null), "");
     } catch (IOException e) {
-      jobs.discardUpload(token);
+      jobs.discardUpload(upload);
       answer = new AddResponse(0, String.valueOf(e.getMessage()));
     }
-    responses.put(token, answer);
+    responses.put(upload, answer);
   }
 }

@@ -7,6 +7,7 @@ import java.io.IOException;
 /** One-line explanations of why a file was not cached or a job did not complete. */
 final class WarmupFailureReasons {
   static final String VANISHED = "vanished meanwhile";
+  static final String DENIED = "permission denied";
   static final String CHANGED = "changed meanwhile, again and again";
 
   /**

@@ -49,6 +49,7 @@ final class WarmupJob {
   private final int id;
   private final WarmupJobRequest request;
   private final long origin;
+  private final WarmupOwner owner;
   private final long createdSeconds;
   private final WarmupContext context;
   private final WarmupPathResolver resolver;
@@ -76,13 +77,19 @@ final class WarmupJob {
       LongSupplier nanoTime) {}
 
   WarmupJob(
-      int id, WarmupJobRequest request, long origin, long createdSeconds, WarmupContext context) {
+      int id,
+      WarmupJobRequest request,
+      long origin,
+      WarmupOwner owner,
+      long createdSeconds,
+      WarmupContext context) {
     this.id = id;
     this.request = request;
     this.origin = origin;
+    this.owner = owner;
     this.createdSeconds = createdSeconds;
     this.context = context;
-    this.resolver = context.paths.within(request.subtree());
+    this.resolver = context.paths.forJob(owner, request.subtree());
     this.failed = new WarmupEntryFile(part(JobFileKind.FAILED), WarmupResults.FAILED_BYTES_MAX);
     this.skipped = new WarmupEntryFile(part(JobFileKind.SKIPPED), WarmupResults.SKIPPED_BYTES_MAX);
     this.outcomes = new WarmupResults(failed, skipped, context.counters);
@@ -96,8 +103,12 @@ final class WarmupJob {
     return request;
   }
 
-  long origin() {
-    return origin;
+  int uid() {
+    return owner.uid();
+  }
+
+  SavedWarmupJob saved(WarmupJobStatus status) {
+    return new SavedWarmupJob(status, origin, owner);
   }
 
   void cancel() {
@@ -320,6 +331,9 @@ final class WarmupJob {
     }
     try {
       Attributes found = listed.resolve(path);
+      if (!resolver.mayUse(found)) {
+        return WarmupEntry.of(Kind.MISSING, path, WarmupFailureReasons.DENIED);
+      }
       if (found.isRegular()) {
         return count(found, room)
             ? WarmupEntry.found(Kind.FILE, path, found.id(), found.length())
@@ -511,11 +525,8 @@ final class WarmupJob {
     }
     try {
       Attributes found = resolver.resolve(entry.path());
-      if (entry.kind() == Kind.UNLISTED && found.isDirectory()) {
-        walk.walkDirectory(entry.path(), found.id(), entry.after());
-      } else {
-        walk.walk(entry.path(), found);
-      }
+      walk.walk(
+          entry.path(), found, entry.kind() == Kind.UNLISTED ? entry.after() : ByteString.EMPTY);
     } catch (IOException e) {
       if (entry.kind() != Kind.MISSING && WarmupFailureReasons.isNotFound(e)) {
         outcomes.skipped(entry.path(), WarmupFailureReasons.VANISHED);

@@ -4,9 +4,12 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -19,6 +22,7 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -41,12 +45,12 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   /**
    * Maximum concurrent jobs that fill tiers, and separately of other kinds. Further jobs are
-   * queued.
+   * queued, except for the first of each user.
    */
   private static final int RUNNING_MAX = 8;
 
-  /** Maximum number of running and queued jobs. */
-  private static final int ACTIVE_MAX = 64;
+  /** Maximum number of running and queued jobs. One user can have half of them. */
+  private static final int ACTIVE_MAX = 128;
 
   /** Maximum number of finished jobs that can still be queried. */
   private static final int ENDED_MAX = 64;
@@ -57,7 +61,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
    */
   private static final int ENDED_CHECKS_MAX = 16;
 
-  private static final int UPLOADS_MAX = 16;
+  private static final int UPLOADS_MAX = 32;
   private static final long UPLOAD_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
   private static final long UPLOAD_BYTES_MAX = 1L << 30;
   private static final int RECORDS_BYTES_MAX = 48 << 10;
@@ -80,14 +84,22 @@ public final class WarmupJobScheduler implements AutoCloseable {
    * The running and queued jobs. Changed under this object's lock, which is held while a job is
    * saved; opens and statistics read it without the lock.
    */
-  private final JobScheduler<Integer, WarmupJob> active = new JobScheduler<>(this::run);
+  private final JobScheduler<Integer, WarmupJob> active =
+      new JobScheduler<>(ACTIVE_MAX, WarmupJob::uid, this::run);
 
   @GuardedBy("this")
   private final Map<Integer, SavedWarmupJob> ended = new TreeMap<>();
 
   /** The time of the last append to each upload. */
   @GuardedBy("this")
-  private final Map<String, Long> uploads = new HashMap<>();
+  private final Map<Upload, Long> uploads = new HashMap<>();
+
+  /** Identifies a path list that is being uploaded. Each user has their own tokens. */
+  record Upload(int uid, String token) {
+    private String name() {
+      return Integer.toUnsignedString(uid) + "-" + token;
+    }
+  }
 
   /**
    * Opens the job store of a mount and resumes interrupted jobs.
@@ -147,7 +159,12 @@ public final class WarmupJobScheduler implements AutoCloseable {
         log.info("warmup job {} is resumed", status.id());
         WarmupJob job =
             new WarmupJob(
-                status.id(), status.request(), saved.origin(), status.createdSeconds(), context);
+                status.id(),
+                status.request(),
+                saved.origin(),
+                saved.user(),
+                status.createdSeconds(),
+                context);
         active.submit(job.id(), job, queueOf(job));
       } else {
         store.delete(status.id());
@@ -157,30 +174,28 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   // ---- commands ----
 
-  /**
-   * Appends to a path list that is being uploaded; see {@link WarmupPathListReader}.
-   *
-   * @param token an alphanumeric upload id chosen by the caller
-   */
-  public synchronized void upload(String token, ByteString bytes) throws IOException {
-    requireToken(token);
+  /** Appends to a path list that is being uploaded; see {@link WarmupPathListReader}. */
+  synchronized void upload(Upload upload, ByteString bytes) throws IOException {
+    requireToken(upload.token());
     long now = context.nanoTime().getAsLong();
-    for (Map.Entry<String, Long> old : List.copyOf(uploads.entrySet())) {
+    for (Map.Entry<Upload, Long> old : List.copyOf(uploads.entrySet())) {
       if (now - old.getValue() > UPLOAD_NANOS_MAX) {
         discardUpload(old.getKey());
       }
     }
-    if (!uploads.containsKey(token) && uploads.size() >= UPLOADS_MAX) {
+    long own = uploads.keySet().stream().filter(other -> other.uid() == upload.uid()).count();
+    if (!uploads.containsKey(upload)
+        && !JobScheduler.isWithinShare(own, uploads.size(), UPLOADS_MAX)) {
       throw new IOException("too many path lists are being submitted: try again later");
     }
-    uploads.put(token, now);
-    Path file = store.upload(token);
+    uploads.put(upload, now);
+    Path file = store.upload(upload.name());
     try (OutputStream out =
         Files.newOutputStream(file, StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
       bytes.writeTo(out);
     }
     if (Files.size(file) > UPLOAD_BYTES_MAX) {
-      discardUpload(token);
+      discardUpload(upload);
       throw new IOException("a list of paths must not be longer than 1 GiB");
     }
   }
@@ -191,9 +206,9 @@ public final class WarmupJobScheduler implements AutoCloseable {
     }
   }
 
-  synchronized void discardUpload(String token) throws IOException {
-    if (uploads.remove(token) != null) {
-      Files.deleteIfExists(store.upload(token));
+  synchronized void discardUpload(Upload upload) throws IOException {
+    if (uploads.remove(upload) != null) {
+      Files.deleteIfExists(store.upload(upload.name()));
     }
   }
 
@@ -204,29 +219,33 @@ public final class WarmupJobScheduler implements AutoCloseable {
    * @return the job id
    * @throws IOException with a one-line reason if the job is rejected
    */
-  public synchronized int add(WarmupJobRequest request, String token, @Nullable InodeId origin)
+  synchronized int add(
+      WarmupJobRequest request, WarmupOwner owner, String token, @Nullable InodeId origin)
       throws IOException {
     requireToken(token);
+    Upload upload = new Upload(owner.uid(), token);
     if (active.isStopped()) {
       throw new IOException("the mount is shutting down");
     }
     try {
-      if (uploads.remove(token) == null) {
+      if (uploads.remove(upload) == null) {
         throw new IOException("no paths were given");
       }
       if (request.kind() == WarmupJobKind.ADD) {
         requireTiers(request.storage());
       }
-      if (active.all().size() >= ACTIVE_MAX) {
+      if (!active.hasRoomFor(owner.uid())) {
         throw new IOException(
-            ACTIVE_MAX + " jobs are already running or queued: cancel some, or wait for them");
+            "%d jobs are already running or queued, %d of them yours: cancel some, or wait for them"
+                .formatted(active.all().size(), active.countOf(owner.uid())));
       }
       int id = store.nextId();
       long now = context.clock().instant().getEpochSecond();
-      WarmupJob job = new WarmupJob(id, request, origin == null ? 0 : origin.value(), now, context);
+      WarmupJob job =
+          new WarmupJob(id, request, origin == null ? 0 : origin.value(), owner, now, context);
       try {
-        store.adoptUpload(token, id);
-        save(new SavedWarmupJob(job.status(), job.origin()));
+        store.adoptUpload(upload.name(), id);
+        save(job.saved(job.status()));
       } catch (IOException | RuntimeException | Error e) {
         store.delete(id);
         throw e;
@@ -234,7 +253,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
       active.submit(id, job, queueOf(job));
       return id;
     } finally {
-      Files.deleteIfExists(store.upload(token));
+      Files.deleteIfExists(store.upload(upload.name()));
     }
   }
 
@@ -263,7 +282,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
    * this is done.
    */
   private synchronized void ended(WarmupJob job, WarmupJobStatus end) {
-    SavedWarmupJob saved = new SavedWarmupJob(end, job.origin());
+    SavedWarmupJob saved = job.saved(end);
     try {
       save(saved);
       store.deleteWorkFiles(job.id());
@@ -279,15 +298,20 @@ public final class WarmupJobScheduler implements AutoCloseable {
     ended.put(job.id(), saved);
   }
 
+  /** Chooses among the jobs of the users with the most results, so that others keep theirs. */
   @GuardedBy("this")
   private int nextToEvict() {
-    List<Integer> checks =
+    Map<Integer, Integer> counts = new HashMap<>();
+    ended.values().forEach(job -> counts.merge(job.user().uid(), 1, Integer::sum));
+    int most = Collections.max(counts.values());
+    List<WarmupJobStatus> candidates =
         ended.values().stream()
+            .filter(job -> counts.getOrDefault(job.user().uid(), 0) == most)
             .map(SavedWarmupJob::status)
-            .filter(job -> job.request().kind() != WarmupJobKind.ADD)
-            .map(WarmupJobStatus::id)
             .toList();
-    return checks.size() > ENDED_CHECKS_MAX ? checks.get(0) : ended.keySet().iterator().next();
+    List<WarmupJobStatus> checks =
+        candidates.stream().filter(job -> job.request().kind() != WarmupJobKind.ADD).toList();
+    return (checks.size() > ENDED_CHECKS_MAX ? checks : candidates).get(0).id();
   }
 
   private void save(SavedWarmupJob job) throws IOException {
@@ -315,33 +339,34 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   // ---- queries ----
 
-  /** Returns all jobs, oldest first. */
-  public synchronized List<WarmupJobStatus> list() {
-    List<WarmupJobStatus> all = new ArrayList<>();
-    ended.values().forEach(saved -> all.add(saved.status()));
-    active.all().forEach(job -> all.add(job.status()));
-    all.sort(Comparator.comparingInt(WarmupJobStatus::id));
+  /** Returns the jobs of all users, oldest first; see {@link WarmupCaller#view}. */
+  synchronized List<SavedWarmupJob> all() {
+    List<SavedWarmupJob> all = new ArrayList<>(ended.values());
+    active.all().forEach(job -> all.add(job.saved(job.status())));
+    all.sort(Comparator.comparingInt(job -> job.status().id()));
     return all;
   }
 
-  public synchronized Optional<WarmupJobStatus> status(int id) {
+  synchronized Optional<SavedWarmupJob> find(int id) {
     WarmupJob job = active.get(id);
-    SavedWarmupJob saved = ended.get(id);
-    return job != null
-        ? Optional.of(job.status())
-        : Optional.ofNullable(saved).map(SavedWarmupJob::status);
+    return Optional.ofNullable(job == null ? ended.get(id) : job.saved(job.status()));
   }
 
-  /** Returns the latest job requested through an inode's xattr. */
-  public synchronized Optional<WarmupJobStatus> latestOf(InodeId origin) {
-    WarmupJobStatus latest = null;
-    for (SavedWarmupJob saved : ended.values()) {
-      latest = saved.origin() == origin.value() ? saved.status() : latest;
+  /** Whether a user finds a file at a path in the format of {@link WarmupPathListReader}. */
+  boolean exists(WarmupOwner user, ByteString path) {
+    try {
+      context.paths().forJob(user, null).resolve(path);
+      return true;
+    } catch (IOException e) {
+      return false;
     }
-    for (WarmupJob job : active.all()) {
-      latest = job.origin() == origin.value() ? job.status() : latest;
+  }
+
+  /** Checks that a user may read a file, such as a list of paths. */
+  void requireReadable(WarmupOwner user, InodeId file) throws ErrorCodeException {
+    if (!user.credentials().may(context.tree().attributes(file), JobCaller.READ)) {
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
-    return Optional.ofNullable(latest);
   }
 
   /**

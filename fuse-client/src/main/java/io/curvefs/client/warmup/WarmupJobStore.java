@@ -34,7 +34,10 @@ final class WarmupJobStore implements AutoCloseable {
   private static final String HEADER = "curvefs-warmup-job 1 ";
   private static final String UPLOAD = "upload-";
   private static final int CHECKSUM_DIGITS = 8;
-  private static final int JOB_BYTES_MAX = 64 << 10;
+
+  /** Enough for an owner with the 65,536 groups that Linux allows. */
+  private static final int JOB_BYTES_MAX = 1 << 20;
+
   private static final JsonMapper JSON = JsonMapper.shared();
   private static final Pattern JOB_FILE_NAME = Pattern.compile("([0-9]{1,9})\\.[a-z_.]+");
 

@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
@@ -15,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Resolves paths within the mount. Paths are byte strings and start with '/', the mount's root.
- * Thread-safe.
+ * Applies the permissions of a job's user. Thread-safe.
  */
 final class WarmupPathResolver {
   /** Maximum number of symbolic links followed for one path. */
@@ -31,6 +32,9 @@ final class WarmupPathResolver {
   /** The directory that replaces the root, if any. */
   private final @Nullable InodeId top;
 
+  private final JobCaller user;
+  private final boolean managesCache;
+
   /** The path cannot be resolved within the mount; this is not a transient error. */
   static final class UnresolvablePathException extends IOException {
     private static final long serialVersionUID = 1;
@@ -44,21 +48,44 @@ final class WarmupPathResolver {
    * @param mountPoint the prefix of absolute symbolic links that point into the mount
    */
   WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint) {
-    this(tree, mountPoint, null);
+    this(tree, mountPoint, null, WarmupOwner.ROOT);
   }
 
-  private WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint, @Nullable InodeId top) {
+  private WarmupPathResolver(
+      WarmupNamespace tree, ByteString mountPoint, @Nullable InodeId top, WarmupOwner owner) {
     this.tree = tree;
     this.mountPoint = mountPoint;
     this.top = top;
+    this.user = owner.credentials();
+    this.managesCache = owner.managesCache();
   }
 
-  /** Returns a resolver that is confined to the subtree, if there is one. */
-  WarmupPathResolver within(@Nullable WarmupSubtree subtree) {
+  /** Returns a resolver for a user, which is confined to the subtree if there is one. */
+  WarmupPathResolver forJob(WarmupOwner owner, @Nullable WarmupSubtree subtree) {
     return subtree == null
-        ? this
+        ? new WarmupPathResolver(tree, mountPoint, null, owner)
         : new WarmupPathResolver(
-            tree, ByteString.copyFromUtf8(subtree.mountPoint()), new InodeId(subtree.inode()));
+            tree,
+            ByteString.copyFromUtf8(subtree.mountPoint()),
+            new InodeId(subtree.inode()),
+            owner);
+  }
+
+  /** Whether the job may walk a directory or process a file that it has reached. */
+  boolean mayUse(Attributes inode) {
+    return inode.isDirectory()
+        ? user.may(inode, JobCaller.READ | JobCaller.SEARCH)
+        : managesCache || !inode.isRegular() || user.may(inode, JobCaller.READ);
+  }
+
+  /** Checks that the user may look up names in an inode. */
+  void requireSearchable(Attributes directory) throws ErrorCodeException {
+    if (!directory.isDirectory()) {
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
+    }
+    if (!user.may(directory, JobCaller.SEARCH)) {
+      throw new ErrorCodeException(ErrorCode.EACCES, WarmupFailureReasons.DENIED);
+    }
   }
 
   static ByteString join(ByteString directory, ByteString name) {
@@ -69,7 +96,7 @@ final class WarmupPathResolver {
    * Resolves a path, following at most {@link #LINKS_MAX} symbolic links.
    *
    * @throws UnresolvablePathException if there are more links, or one leads out of the mount
-   * @throws ErrorCodeException ENOENT or ENOTDIR; other errors if a lookup failed
+   * @throws ErrorCodeException ENOENT, ENOTDIR or EACCES; other errors if a lookup failed
    */
   Attributes resolve(ByteString path) throws IOException {
     Deque<Attributes> ancestors =
@@ -82,9 +109,7 @@ final class WarmupPathResolver {
         continue;
       }
       Attributes directory = ancestors.getFirst();
-      if (!directory.isDirectory()) {
-        throw new ErrorCodeException(ErrorCode.ENOTDIR);
-      }
+      requireSearchable(directory);
       if (name.equals(DOT_DOT)) {
         if (ancestors.size() == 1) {
           throw new UnresolvablePathException("leads out of the mount");

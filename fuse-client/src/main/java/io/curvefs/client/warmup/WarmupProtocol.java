@@ -17,7 +17,8 @@ import tools.jackson.databind.json.JsonMapper;
 
 /**
  * The warmup protocol between commands and a mount, carried by xattrs of the mount's root or of a
- * bind-mounted directory ({@link WarmupSubtree}). All names start with {@link #PREFIX}.
+ * bind-mounted directory ({@link WarmupSubtree}). All names start with {@link #PREFIX}, or with
+ * {@link #SYSTEM_PREFIX} instead.
  *
  * <ul>
  *   <li>Set {@code part} to a token, a newline and bytes, repeatedly if necessary. The concatenated
@@ -38,6 +39,17 @@ import tools.jackson.databind.json.JsonMapper;
  */
 public final class WarmupProtocol {
   public static final String PREFIX = "curvefs.warmup.";
+
+  /**
+   * An alias of {@link #PREFIX} for which the kernel requires no permission on the inode. Release
+   * 0.4 and earlier do not support it.
+   */
+  public static final String SYSTEM_PREFIX = "system." + PREFIX;
+
+  /** Has an empty value. Commands read it to find out whether {@link #SYSTEM_PREFIX} works. */
+  public static final String PROBE = "probe";
+
+  public static final String PROBLEM = "problem";
   public static final String PART = "part";
   public static final String ADD = "add";
   public static final String CANCEL = "cancel";
@@ -123,18 +135,21 @@ public final class WarmupProtocol {
     return value;
   }
 
-  /** Returns the xattr name to get on a read-only mount instead of setting {@code verb}. */
+  /** Replaces {@link #SYSTEM_PREFIX} with {@link #PREFIX}, and leaves other names as they are. */
+  public static String canonicalName(String name) {
+    return name.startsWith(SYSTEM_PREFIX) ? PREFIX + name.substring(SYSTEM_PREFIX.length()) : name;
+  }
+
+  /** Returns the name, without a prefix, to get on a read-only mount instead of setting a verb. */
   public static String readOnlyCommandName(String verb, byte[] value) {
-    return PREFIX
-        + READ_ONLY_COMMAND
+    return READ_ONLY_COMMAND
         + verb
         + "."
         + Base64.getUrlEncoder().withoutPadding().encodeToString(value);
   }
 
   /**
-   * Whether getting this xattr executes a command or reveals file names, so that read permission on
-   * the mount's root is insufficient.
+   * Whether getting this xattr executes a command or reveals file names.
    *
    * @param name the name with {@link #PREFIX}
    */

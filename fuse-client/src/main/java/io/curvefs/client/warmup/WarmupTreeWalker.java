@@ -72,16 +72,27 @@ final class WarmupTreeWalker {
     this.visitor = visitor;
   }
 
-  /** Walks a path that has already been resolved. */
-  void walk(ByteString path, Attributes attributes) throws InterruptedException {
-    if (attributes.isDirectory()) {
-      walkDirectory(path, attributes.id(), ByteString.EMPTY);
-    } else {
+  /**
+   * Walks a path that has already been resolved; a directory from the entry after {@code after}.
+   */
+  void walk(ByteString path, Attributes attributes, ByteString after) throws InterruptedException {
+    if (!attributes.isDirectory()) {
       leaf(path, attributes);
+    } else if (isPermitted(path, attributes)) {
+      walkDirectory(path, attributes.id(), after);
     }
   }
 
-  /** Walks a directory, starting with the entries following {@code after}. */
+  /** Reports a path that the job's user may not use as failed. */
+  private boolean isPermitted(ByteString path, Attributes attributes) {
+    boolean permitted = paths.mayUse(attributes);
+    if (!permitted) {
+      visitor.failed(path, WarmupFailureReasons.DENIED);
+    }
+    return permitted;
+  }
+
+  /** Walks a directory that the user may use, starting with the entries following {@code after}. */
   void walkDirectory(ByteString path, InodeId directory, ByteString after)
       throws InterruptedException {
     PagedTreeWalker<Directory> walker =
@@ -117,7 +128,7 @@ final class WarmupTreeWalker {
       if (attributes == null) {
         visitor.skipped(path, WarmupFailureReasons.VANISHED);
       } else if (attributes.isDirectory()) {
-        if (isWalked(path, child.name(), attributes.id())) {
+        if (isWalked(path, child.name(), attributes.id()) && isPermitted(path, attributes)) {
           subdirectories.add(directory.child(path, attributes.id()));
         }
       } else if (attributes.type() == FileType.SYMLINK) {
@@ -146,6 +157,8 @@ final class WarmupTreeWalker {
         leaf(path, target);
       } else if (directory.isWithin(target.id()) || linked.size() >= LINKED_MAX) {
         visitor.skipped(path, "a symbolic link to a directory that is being walked");
+      } else if (!paths.mayUse(target)) {
+        visitor.failed(path, WarmupFailureReasons.DENIED);
       } else if (!linked.add(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that has been walked");
       } else {
@@ -163,10 +176,10 @@ final class WarmupTreeWalker {
   }
 
   private void leaf(ByteString path, Attributes attributes) throws InterruptedException {
-    if (attributes.isRegular()) {
-      visitor.file(path, attributes);
-    } else {
+    if (!attributes.isRegular()) {
       visitor.skipped(path, WarmupFailureReasons.ofIrregular(attributes.type()));
+    } else if (isPermitted(path, attributes)) {
+      visitor.file(path, attributes);
     }
   }
 }

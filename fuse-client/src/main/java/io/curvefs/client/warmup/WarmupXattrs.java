@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.warmup.WarmupJobScheduler.Upload;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -8,9 +9,11 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.UUID;
 
 /**
@@ -18,7 +21,7 @@ import java.util.UUID;
  * starts or cancels a warmup. The value has one field per line: add or cancel; single or list; the
  * path; disk or kvclient; the mount point; the root. A list is a file in the mount with one path
  * under the mount point per line. Reading {@link #OP} returns the progress of that inode's latest
- * job; {@link #LIST} reports all jobs. Thread-safe.
+ * job; {@link #LIST} reports all jobs that the caller may see. Thread-safe.
  */
 public final class WarmupXattrs {
   /** Available on every inode. */
@@ -27,7 +30,7 @@ public final class WarmupXattrs {
   public static final String LIST = "curvefs.warmup.op.list";
 
   private static final int LIST_BYTES_MAX = 60 << 10;
-  private static final int LINE_BYTES_MAX = 64 << 10;
+  private static final ByteString NUL = ByteString.copyFrom(new byte[1]);
 
   private final WarmupJobScheduler jobs;
   private final ByteString mountPoint;
@@ -57,10 +60,18 @@ public final class WarmupXattrs {
   }
 
   /** Returns the progress of the inode's latest job. */
-  public ByteString get(InodeId inode) throws ErrorCodeException {
+  public ByteString get(WarmupCaller caller, InodeId inode) throws ErrorCodeException {
     WarmupJobStatus job =
-        jobs.latestOf(inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENODATA));
+        latestOf(caller, inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENODATA));
     return ByteString.copyFromUtf8(progress(job));
+  }
+
+  /** Returns the latest job requested through an inode, preferably one of the caller's. */
+  private Optional<WarmupJobStatus> latestOf(WarmupCaller caller, InodeId inode) {
+    return jobs.all().stream()
+        .filter(job -> job.origin() == inode.value())
+        .max(Comparator.comparing(caller::seesDetailsOf).thenComparingInt(job -> job.status().id()))
+        .flatMap(caller::view);
   }
 
   private static String progress(WarmupJobStatus job) {
@@ -79,25 +90,32 @@ public final class WarmupXattrs {
 
   /**
    * Returns one line per job with its id, title and progress. If that is too long for an xattr,
-   * finished jobs are omitted, oldest first, and their number is reported.
+   * jobs are omitted, the oldest finished ones first, and their number is reported.
    */
-  public ByteString list() {
+  public ByteString list(WarmupCaller caller) {
     List<WarmupJobStatus> warmups =
         new ArrayList<>(
-            jobs.list().stream().filter(job -> job.request().kind() == WarmupJobKind.ADD).toList());
+            jobs.all().stream()
+                .flatMap(job -> caller.view(job).stream())
+                .filter(job -> job.request().kind() == WarmupJobKind.ADD)
+                .toList());
     Deque<WarmupJobStatus> ended =
         new ArrayDeque<>(warmups.stream().filter(job -> job.state().isEnd()).toList());
     int all = warmups.size();
+    int finished = ended.size();
     ByteString text = text(warmups);
-    while (text.size() > LIST_BYTES_MAX && !ended.isEmpty()) {
-      warmups.remove(ended.remove());
+    while (text.size() > LIST_BYTES_MAX) {
+      warmups.remove(ended.isEmpty() ? warmups.get(0) : ended.remove());
       text = text(warmups);
     }
     int left = all - warmups.size();
     return left == 0
         ? text
         : ByteString.copyFromUtf8(
-                "... and " + left + " that have ended: 'curvefs warmup list' has all\n")
+                "... and "
+                    + left
+                    + (left > finished ? " more" : " that have ended")
+                    + ": 'curvefs warmup list' has all\n")
             .concat(text);
   }
 
@@ -115,12 +133,12 @@ public final class WarmupXattrs {
    *
    * @param inode the inode on which the attribute is set
    */
-  public void set(InodeId inode, ByteString value) throws IOException {
+  public void set(WarmupCaller caller, InodeId inode, ByteString value) throws IOException {
     List<ByteString> fields = lines(value);
     String operation = field(fields, 0);
     if (operation.equals("cancel")) {
       jobs.cancel(
-          jobs.latestOf(inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENOENT)).id());
+          latestOf(caller, inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENOENT)).id());
       return;
     }
     if (!operation.equals("add") || fields.size() < 3) {
@@ -137,57 +155,60 @@ public final class WarmupXattrs {
         fields.size() > 4 && fields.get(4).startsWith(WarmupPathResolver.ROOT)
             ? fields.get(4)
             : mountPoint;
-    String token = UUID.randomUUID().toString().replace("-", "");
-    switch (field(fields, 1)) {
-      case "single" -> jobs.upload(token, toListEntry(fields.get(2), mounted, true));
-      case "list" -> upload(inode, token, mounted);
-      default -> throw invalid("the second line must be single or list");
-    }
-    jobs.add(
-        WarmupJobRequest.of(WarmupJobKind.ADD, fields.get(2).toStringUtf8(), storage),
-        token,
-        inode);
-  }
-
-  private void upload(InodeId list, String token, ByteString mounted) throws IOException {
+    WarmupOwner owner = caller.asOwner();
+    Upload upload = new Upload(owner.uid(), UUID.randomUUID().toString().replace("-", ""));
     try {
-      uploadList(list, token, mounted);
-    } catch (IOException | RuntimeException | Error e) {
-      jobs.discardUpload(token);
-      throw e;
+      switch (field(fields, 1)) {
+        case "single" -> jobs.upload(upload, toListEntry(fields.get(2), mounted, true).concat(NUL));
+        case "list" -> uploadList(owner, inode, upload, mounted);
+        default -> throw invalid("the second line must be single or list");
+      }
+      jobs.add(
+          WarmupJobRequest.of(WarmupJobKind.ADD, fields.get(2).toStringUtf8(), storage),
+          owner,
+          upload.token(),
+          inode);
+    } finally {
+      jobs.discardUpload(upload);
     }
   }
 
-  private void uploadList(InodeId list, String token, ByteString mounted) throws IOException {
-    jobs.upload(token, ByteString.EMPTY);
-    ByteString[] rest = {ByteString.EMPTY};
+  private void uploadList(WarmupOwner owner, InodeId list, Upload upload, ByteString mounted)
+      throws IOException {
+    jobs.requireReadable(owner, list); // the job's failures would reveal its lines
+    WarmupListParser parser =
+        new WarmupListParser(
+            '\n',
+            line -> {
+              ByteString path = toListEntry(line, mounted);
+              return path.startsWith(WarmupPathResolver.ROOT) && jobs.exists(owner, path);
+            });
     reader.read(
         list,
         bytes -> {
-          ByteString text = rest[0].concat(bytes);
-          int end = text.toString(StandardCharsets.ISO_8859_1).lastIndexOf('\n') + 1;
-          rest[0] = text.substring(end);
-          if (rest[0].size() > LINE_BYTES_MAX) {
-            throw invalid("a list must have one path per line");
+          for (byte next : bytes.toByteArray()) {
+            parser.accept(Byte.toUnsignedInt(next));
           }
-          uploadLines(lines(text.substring(0, end)), token, mounted);
+          jobs.upload(upload, takePaths(parser, mounted));
         });
-    uploadLines(lines(rest[0]), token, mounted);
+    parser.accept(-1);
+    jobs.upload(upload, takePaths(parser, mounted));
   }
 
-  private void uploadLines(List<ByteString> lines, String token, ByteString mounted)
-      throws IOException {
+  private static ByteString takePaths(WarmupListParser parser, ByteString mounted) {
     ByteString paths = ByteString.EMPTY;
-    for (ByteString line : lines) {
-      if (!line.isEmpty()) {
-        paths = paths.concat(toListEntry(line, mounted, false));
-      }
+    for (String line = parser.poll(); line != null; line = parser.poll()) {
+      paths = paths.concat(toListEntry(line, mounted)).concat(NUL);
     }
-    jobs.upload(token, paths);
+    return paths;
+  }
+
+  private static ByteString toListEntry(String line, ByteString mounted) {
+    return toListEntry(ByteString.copyFrom(line, StandardCharsets.ISO_8859_1), mounted, false);
   }
 
   /**
-   * Converts a path to the format of {@link WarmupPathListReader}.
+   * Converts a path to the format of {@link WarmupPathListReader}, without the NUL.
    *
    * @param relative whether a path outside the mount point is taken as relative to the file
    *     system's root
@@ -204,7 +225,7 @@ public final class WarmupXattrs {
     } else {
       entry = ByteString.copyFromUtf8(String.valueOf(WarmupPathListReader.OUTSIDE)).concat(path);
     }
-    return entry.concat(ByteString.copyFrom(new byte[1]));
+    return entry;
   }
 
   private static List<ByteString> lines(ByteString text) {

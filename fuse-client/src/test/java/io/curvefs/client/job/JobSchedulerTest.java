@@ -23,6 +23,8 @@ class JobSchedulerTest {
   private final JobQueue serial = new JobQueue(1, Thread::new);
   private final JobScheduler<Integer, String> jobs =
       new JobScheduler<>(
+          8,
+          job -> job.indexOf(':'),
           job -> {
             started.add(job);
             mayEnd.acquireUninterruptibly();
@@ -53,6 +55,26 @@ class JobSchedulerTest {
     assertThat(jobs.dequeue("dequeued")).isTrue();
     endAllJobs();
     assertThat(started).containsExactly("queued");
+  }
+
+  /** The position of the colon in a job's name is its user. */
+  @Test
+  void a_user_waits_only_behind_own_jobs_and_takes_at_most_half_of_the_free_slots()
+      throws Exception {
+    int id = 0;
+    while (jobs.hasRoomFor(1)) {
+      jobs.submit(++id, "a:" + id, serial);
+    }
+    assertThat(started.take()).isEqualTo("a:1");
+    while (jobs.hasRoomFor(2)) {
+      jobs.submit(++id, "bb:" + id, serial);
+    }
+    assertThat(started.take()).isEqualTo("bb:5");
+
+    assertThat(List.of(jobs.countOf(1), jobs.countOf(2))).containsExactly(4L, 2L);
+    assertThat(jobs.hasRoomFor(3)).isTrue();
+    endAllJobs();
+    assertThat(started).containsExactlyInAnyOrder("a:2", "a:3", "a:4", "bb:6");
   }
 
   @Test

@@ -139,11 +139,11 @@ class MountControlAuthorizerTest {
     "curvefs.drop_caches.memory, false, EACCES, EACCES",
     "curvefs.warmup.jobs, false, ok, ok",
     "curvefs.warmup.op, false, ok, ok",
-    "curvefs.warmup.op, true, EACCES, EACCES",
-    "curvefs.warmup.add, true, EACCES, EACCES",
-    "curvefs.warmup.say.cancel.MQ, false, EACCES, EACCES",
-    "curvefs.warmup.failed.1.0, false, EACCES, EACCES",
-    "curvefs.warmup.skipped.1.0, false, EACCES, EACCES",
+    "curvefs.warmup.op, true, ok, EACCES",
+    "curvefs.warmup.add, true, ok, EACCES",
+    "curvefs.warmup.say.cancel.MQ, false, ok, EACCES",
+    "curvefs.warmup.failed.1.0, false, ok, EACCES",
+    "curvefs.warmup.skipped.1.0, false, ok, EACCES",
     "system.curvefs.tree.start.a, true, ok, ENXIO",
     "system.curvefs.tree.status.a, false, ok, ENXIO",
     "system.curvefs.tree.locations.b/p, false, ok, ok",
@@ -167,14 +167,17 @@ class MountControlAuthorizerTest {
 
     authorizer.check(member, project, "curvefs.warmup.add", true);
     assertThat(authorizer.admits(member)).isFalse();
-    for (String name : Set.of("curvefs.warmup.op", "curvefs.drop_caches", "curvefs.writeback")) {
+    for (String name : Set.of("curvefs.drop_caches", "curvefs.writeback")) {
       assertThatThrownBy(() -> authorizer.check(member, project, name, true))
           .hasMessageContaining("only root");
     }
     assertThatThrownBy(
             () ->
                 authorizer.check(
-                    new User(OTHER, Set.of()), project, "curvefs.warmup.say.add.MQ", false))
+                    new User(CallerCredentials.UNKNOWN, Set.of()),
+                    project,
+                    "curvefs.warmup.say.add.MQ",
+                    false))
         .hasMessageContaining("only root");
   }
 }

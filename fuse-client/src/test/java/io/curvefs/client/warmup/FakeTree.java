@@ -53,12 +53,25 @@ final class FakeTree implements WarmupNamespace {
 
   private static Attributes attributes(
       long id, FileType type, long length, String target, long parent, long allocated) {
+    return attributes(id, type, length, target, parent, allocated, 0, 0, 0755);
+  }
+
+  private static Attributes attributes(
+      long id,
+      FileType type,
+      long length,
+      String target,
+      long parent,
+      long allocated,
+      int uid,
+      int gid,
+      int mode) {
     return new Attributes(
         new InodeId(id),
         type,
-        0644,
-        0,
-        0,
+        mode,
+        uid,
+        gid,
         1,
         length,
         0,
@@ -97,6 +110,14 @@ final class FakeTree implements WarmupNamespace {
 
   InodeId file(InodeId parent, String name, long length) {
     return add(parent.value(), name, FileType.REGULAR, length, "");
+  }
+
+  synchronized InodeId chmod(InodeId id, int uid, int gid, int mode) {
+    Attributes old = inodes.get(id.value());
+    inodes.put(
+        id.value(),
+        attributes(id.value(), old.type(), old.length(), "", 1, old.length(), uid, gid, mode));
+    return id;
   }
 
   /** One more name of a file. */

@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 abstract class JobsInMemory {
   static final long PLENTY = 1L << 40;
   static final int MIB = 1 << 20;
+  static final WarmupCaller ADMIN = new WarmupCaller(0, true, () -> true, () -> JobCaller.ROOT);
 
   @TempDir Path directory;
   final FakeTree tree = new FakeTree();
@@ -66,12 +68,18 @@ abstract class JobsInMemory {
   }
 
   int begin(WarmupJobScheduler jobs, WarmupJobRequest request, String... paths) throws IOException {
+    return begin(jobs, WarmupOwner.ROOT, request, paths);
+  }
+
+  int begin(WarmupJobScheduler jobs, WarmupOwner owner, WarmupJobRequest request, String... paths)
+      throws IOException {
     String token = "t" + ++uploads;
-    jobs.upload(token, ByteString.EMPTY);
+    jobs.upload(new WarmupJobScheduler.Upload(owner.uid(), token), ByteString.EMPTY);
     for (String path : paths) {
-      jobs.upload(token, ByteString.copyFromUtf8(path + "\0"));
+      jobs.upload(
+          new WarmupJobScheduler.Upload(owner.uid(), token), ByteString.copyFromUtf8(path + "\0"));
     }
-    return jobs.add(request, token, null);
+    return jobs.add(request, owner, token, null);
   }
 
   /** Between two looks; JUnit's timeout ends it. */
@@ -84,7 +92,7 @@ abstract class JobsInMemory {
 
   static WarmupJobStatus end(WarmupJobScheduler jobs, int id) {
     while (true) {
-      WarmupJobStatus job = jobs.status(id).orElseThrow();
+      WarmupJobStatus job = jobs.find(id).orElseThrow().status();
       if (job.state().isEnd()) {
         return job;
       }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCodeException;
@@ -15,6 +16,10 @@ import org.junit.jupiter.api.Test;
 
 /** Jobs that are asked for through attributes. */
 class WarmupControlHandlerTest extends JobsInMemory {
+  private static final Scope WHOLE_MOUNT = new Scope(null, ADMIN);
+  private static final WarmupCaller USER =
+      new WarmupCaller(0, false, () -> false, () -> JobCaller.ROOT);
+
   @Test
   void curvefs_asks_through_the_inodes_attribute() throws IOException {
     InodeId d = tree.directory(root, "d");
@@ -29,20 +34,20 @@ class WarmupControlHandlerTest extends JobsInMemory {
               part.take(ByteString.copyFromUtf8("/mnt/d/f\n/els"));
               part.take(ByteString.copyFromUtf8("ewhere\n\n/mnt/none"));
             });
-    attributes.set(d, ByteString.copyFromUtf8("add\nsingle\n/d\ndisk\n/mnt\n/"));
+    attributes.set(ADMIN, d, ByteString.copyFromUtf8("add\nsingle\n/d\ndisk\n/mnt\n/"));
     end(jobs, 1);
-    assertThat(attributes.get(d).toStringUtf8()).isEqualTo("finished");
+    assertThat(attributes.get(ADMIN, d).toStringUtf8()).isEqualTo("finished");
 
-    attributes.set(list, ByteString.copyFromUtf8("add\nlist\n/list\ndisk\n/mnt\n/\n"));
+    attributes.set(ADMIN, list, ByteString.copyFromUtf8("add\nlist\n/list\ndisk\n/mnt\n/\n"));
     end(jobs, 2);
-    assertThat(attributes.get(list).toStringUtf8()).isEqualTo("finished, 2 of 3 failed");
+    assertThat(attributes.get(ADMIN, list).toStringUtf8()).isEqualTo("finished, 2 of 3 failed");
     assertThat(failed(2)).containsOnlyKeys("!/elsewhere", "/none");
-    assertThat(attributes.list().toStringUtf8())
+    assertThat(attributes.list(ADMIN).toStringUtf8())
         .isEqualTo("1 /d finished\n2 /list finished, 2 of 3 failed\n");
 
-    attributes.set(d, ByteString.copyFromUtf8("cancel\nsingle\n/d"));
-    assertThatThrownBy(() -> attributes.get(root)).hasMessageContaining("no data");
-    assertThatThrownBy(() -> attributes.set(d, ByteString.copyFromUtf8("destroy")))
+    attributes.set(ADMIN, d, ByteString.copyFromUtf8("cancel\nsingle\n/d"));
+    assertThatThrownBy(() -> attributes.get(ADMIN, root)).hasMessageContaining("no data");
+    assertThatThrownBy(() -> attributes.set(ADMIN, d, ByteString.copyFromUtf8("destroy")))
         .hasMessageContaining("add or cancel");
   }
 
@@ -63,7 +68,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
       tell(attributes, readOnly, "add", token.getBytes(java.nio.charset.StandardCharsets.UTF_8));
       WarmupProtocol.AddResponse answer =
           WarmupProtocol.parse(
-              attributes.get(Scope.ROOT, "answer." + token).toByteArray(),
+              attributes.get(WHOLE_MOUNT, "answer." + token).toByteArray(),
               WarmupProtocol.AddResponse.class);
       assertThat(answer.refusal()).isEmpty();
       WarmupJobStatus job = end(jobs, answer.job());
@@ -71,13 +76,13 @@ class WarmupControlHandlerTest extends JobsInMemory {
       assertThat(job.filesCached()).isEqualTo(1);
       assertThat(
               WarmupProtocol.parse(
-                  attributes.get(Scope.ROOT, "job." + job.id()).toByteArray(),
+                  attributes.get(WHOLE_MOUNT, "job." + job.id()).toByteArray(),
                   WarmupJobStatus.class))
           .isEqualTo(job);
       assertThat(listed(attributes)).contains(job);
       WarmupJobScheduler.ResultPage failed =
           WarmupProtocol.parseRecords(
-              attributes.get(Scope.ROOT, "failed." + job.id() + ".0").toByteArray());
+              attributes.get(WHOLE_MOUNT, "failed." + job.id() + ".0").toByteArray());
       assertThat(named(failed)).containsOnlyKeys("/none");
     }
   }
@@ -85,7 +90,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
   private static List<WarmupJobStatus> listed(WarmupControlHandler attributes) throws IOException {
     return WarmupProtocol.jobs(
         name -> {
-          ByteString value = attributes.get(Scope.ROOT, name);
+          ByteString value = attributes.get(WHOLE_MOUNT, name);
           assertThat(value == null ? 0 : value.size()).isLessThanOrEqualTo(64 << 10);
           return value == null ? null : value.toByteArray();
         });
@@ -111,7 +116,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
 
     assertThat(listed(new WarmupControlHandler(jobs)).stream().map(WarmupJobStatus::id))
         .containsExactlyElementsOf(ids);
-    ByteString lines = new WarmupXattrs(jobs, "/mnt", (file, part) -> {}).list();
+    ByteString lines = new WarmupXattrs(jobs, "/mnt", (file, part) -> {}).list(ADMIN);
     assertThat(lines.size()).isLessThanOrEqualTo(64 << 10);
     List<String> text = lines.toStringUtf8().lines().toList();
     assertThat(text.get(0)).matches("\\.\\.\\. and [0-9]+ that have ended: .*");
@@ -125,11 +130,10 @@ class WarmupControlHandlerTest extends JobsInMemory {
       throws IOException {
     if (readOnly) {
       String name = WarmupProtocol.readOnlyCommandName(verb, value);
-      assertThat(name.length()).isLessThanOrEqualTo(255);
-      assertThat(attributes.get(Scope.ROOT, name.substring(WarmupProtocol.PREFIX.length())))
-          .isNotNull();
+      assertThat(WarmupProtocol.SYSTEM_PREFIX.length() + name.length()).isLessThanOrEqualTo(255);
+      assertThat(attributes.get(WHOLE_MOUNT, name)).isNotNull();
     } else {
-      assertThat(attributes.set(Scope.ROOT, verb, ByteString.copyFrom(value))).isTrue();
+      assertThat(attributes.set(WHOLE_MOUNT, verb, ByteString.copyFrom(value))).isTrue();
     }
   }
 
@@ -159,11 +163,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
     tree.link(project, "host", "/mnt/outside");
     WarmupJobScheduler first = open();
     int id =
-        submit(
-                new WarmupControlHandler(first),
-                new Scope(project, () -> false),
-                add(),
-                "/\0/../outside")
+        submit(new WarmupControlHandler(first), new Scope(project, USER), add(), "/\0/../outside")
             .job();
     end(first, id);
     first.close();
@@ -178,12 +178,12 @@ class WarmupControlHandlerTest extends JobsInMemory {
 
   @Test
   void a_subdirectory_exposes_only_its_own_jobs() throws IOException {
-    Scope project = new Scope(tree.directory(root, "project"), () -> false);
-    Scope other = new Scope(tree.directory(root, "other"), () -> false);
+    Scope project = new Scope(tree.directory(root, "project"), USER);
+    Scope other = new Scope(tree.directory(root, "other"), USER);
     WarmupControlHandler handler = new WarmupControlHandler(open());
     int own = submit(handler, project, add(), "/").job();
 
-    for (Scope scope : List.of(Scope.ROOT, other)) {
+    for (Scope scope : List.of(WHOLE_MOUNT, other)) {
       int id = submit(handler, scope, add(), "/").job();
       assertThat(handler.get(project, "job." + id)).isNull();
       assertThatThrownBy(() -> handler.get(project, "failed." + id + ".0"))
@@ -208,9 +208,9 @@ class WarmupControlHandlerTest extends JobsInMemory {
             with(true, false, WarmupShare.ALL, 0),
             WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK),
             WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTierSelection.DISK))) {
-      assertThat(submit(handler, new Scope(project, () -> false), request, "/").refusal())
+      assertThat(submit(handler, new Scope(project, USER), request, "/").refusal())
           .contains("permission denied");
-      assertThat(submit(handler, new Scope(project, () -> true), request, "/").job()).isPositive();
+      assertThat(submit(handler, new Scope(project, ADMIN), request, "/").job()).isPositive();
     }
   }
 }

@@ -155,7 +155,8 @@ class WarmupFilesTest {
             0,
             "",
             List.of()),
-        0);
+        0,
+        null);
   }
 
   @Test
@@ -218,7 +219,8 @@ class WarmupFilesTest {
       SavedWarmupJob job =
           new SavedWarmupJob(
               new WarmupJobStatus(1, request, state, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of()),
-              0);
+              0,
+              null);
       try (WarmupJobStore store = WarmupJobStore.open(directory, forced::add)) {
         store.save(job);
 

@@ -208,7 +208,7 @@ class WarmupJobsTest extends JobsInMemory {
     tree.file(root, "f", 10);
     WarmupJobScheduler jobs = open();
     List<WarmupJobState> seen = new CopyOnWriteArrayList<>();
-    tiers.releasing = job -> seen.add(jobs.status(job).orElseThrow().state());
+    tiers.releasing = job -> seen.add(jobs.find(job).orElseThrow().status().state());
 
     WarmupJobStatus job = run(add(), "/f");
 
@@ -240,7 +240,8 @@ class WarmupJobsTest extends JobsInMemory {
 
     assertThat(jobs.cancel(waiting)).isTrue();
 
-    assertThat(jobs.status(waiting).orElseThrow().state()).isEqualTo(WarmupJobState.CANCELLED);
+    assertThat(jobs.find(waiting).orElseThrow().status().state())
+        .isEqualTo(WarmupJobState.CANCELLED);
     Path store = directory.resolve("jobs");
     assertThat(store.resolve(waiting + ".list")).doesNotExist();
     assertThat(WarmupJobStore.read(store.resolve(waiting + ".job")).status().state())
@@ -311,7 +312,7 @@ class WarmupJobsTest extends JobsInMemory {
     assertThatThrownBy(this::open).isInstanceOf(IOException.class).hasMessageContaining("9.failed");
 
     Files.delete(odd);
-    assertThat(open().status(job.id())).contains(job);
+    assertThat(open().find(job.id()).map(SavedWarmupJob::status)).contains(job);
   }
 
   private static SavedWarmupJob withState(SavedWarmupJob job, int id, WarmupJobState state) {
@@ -319,7 +320,8 @@ class WarmupJobsTest extends JobsInMemory {
     return new SavedWarmupJob(
         new WarmupJobStatus(
             id, s.request(), state, s.createdSeconds(), 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of()),
-        job.origin());
+        job.origin(),
+        job.owner());
   }
 
   @Test
@@ -346,14 +348,14 @@ class WarmupJobsTest extends JobsInMemory {
     awaitEnding(first);
     tiers.allowed.release(1000);
     closing.join();
-    assertThat(first.status(id).orElseThrow().state().isEnd()).as("interrupted").isFalse();
+    assertThat(first.find(id).orElseThrow().status().state().isEnd()).as("interrupted").isFalse();
     assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThan(50);
 
     for (Path where : List.of(directory.resolve("jobs"), crashed)) {
       WarmupJobScheduler next = open(where);
-      assertThat(next.status(ended.id()).orElseThrow()).isEqualTo(ended);
+      assertThat(next.find(ended.id()).map(SavedWarmupJob::status).orElseThrow()).isEqualTo(ended);
       assertThat(end(next, id).state()).isEqualTo(WarmupJobState.DONE);
-      assertThat(next.status(id).orElseThrow().filesCached()).isEqualTo(50);
+      assertThat(next.find(id).orElseThrow().status().filesCached()).isEqualTo(50);
       assertThat(begin(next, add(), "/f0")).isGreaterThan(id);
     }
   }
@@ -362,7 +364,7 @@ class WarmupJobsTest extends JobsInMemory {
   private static void awaitEnding(WarmupJobScheduler jobs) {
     while (true) {
       try {
-        jobs.add(add(), "none", null);
+        jobs.add(add(), WarmupOwner.ROOT, "none", null);
       } catch (IOException e) {
         if ("the mount is shutting down".equals(e.getMessage())) {
           return;
@@ -504,7 +506,8 @@ class WarmupJobsTest extends JobsInMemory {
                     WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED),
                     "/f"))
         .hasMessageContaining("no memcached servers");
-    assertThatThrownBy(() -> jobs.add(add(), "unknown", null)).hasMessage("no paths were given");
+    assertThatThrownBy(() -> jobs.add(add(), WarmupOwner.ROOT, "unknown", null))
+        .hasMessage("no paths were given");
   }
 
   @Test
@@ -514,7 +517,7 @@ class WarmupJobsTest extends JobsInMemory {
     for (int i = 0; i < 70; i++) {
       run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/f");
     }
-    assertThat(opened.get(0).status(warmup)).isPresent();
+    assertThat(opened.get(0).find(warmup).map(SavedWarmupJob::status)).isPresent();
   }
 
   @Test

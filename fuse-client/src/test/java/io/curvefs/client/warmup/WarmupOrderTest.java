@@ -34,8 +34,10 @@ class WarmupOrderTest extends JobsInMemory {
     tiers.warm(pinned, PersistentCacheTier.DISK, new WarmupHold(1_000, true));
     tiers.asked.clear();
     WarmupJobScheduler jobs = open();
-    jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
+    jobs.upload(
+        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    int id =
+        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     for (int i = 0; i < 40; i++) {
       InodeId file = files.get(i);
       while (!tiers
@@ -65,8 +67,10 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobScheduler jobs = open();
-    jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
+    jobs.upload(
+        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    int id =
+        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     while (tiers.askedFor() < 8) {
       pause();
     }
@@ -94,8 +98,10 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobScheduler jobs = open();
-    jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, WarmupShare.ALL, 300 * MIB), "order", null);
+    jobs.upload(
+        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    int id =
+        jobs.add(with(false, false, WarmupShare.ALL, 300 * MIB), WarmupOwner.ROOT, "order", null);
     for (int round = 0; round < 12; round++) {
       for (int step = 0; step < batch + workers * 8; step++) {
         for (int worker = 0; worker < workers; worker++) {
@@ -130,8 +136,10 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobScheduler jobs = open();
-    jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
+    jobs.upload(
+        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    int id =
+        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     while (tiers.askedFor() < 32) {
       pause();
     }
@@ -295,10 +303,10 @@ class WarmupOrderTest extends JobsInMemory {
     }
     WarmupJobScheduler jobs = open();
     int id = begin(jobs, with(false, false, WarmupShare.ALL, 100_000), paths);
-    while (tiers.askedFor() == 0 && !jobs.status(id).orElseThrow().state().isEnd()) {
+    while (tiers.askedFor() == 0 && !jobs.find(id).orElseThrow().status().state().isEnd()) {
       pause();
     }
 
-    assertThat(jobs.status(id).orElseThrow().state()).isEqualTo(WarmupJobState.RUNNING);
+    assertThat(jobs.find(id).orElseThrow().status().state()).isEqualTo(WarmupJobState.RUNNING);
   }
 }

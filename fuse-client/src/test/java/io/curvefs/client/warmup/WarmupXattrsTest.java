@@ -63,7 +63,7 @@ class WarmupXattrsTest {
 
   private static void await(WarmupXattrs attributes, InodeId inode, String progress)
       throws ErrorCodeException {
-    while (!attributes.get(inode).toStringUtf8().equals(progress)) {
+    while (!attributes.get(JobsInMemory.ADMIN, inode).toStringUtf8().equals(progress)) {
       LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
       assertThat(Thread.currentThread().isInterrupted()).as("it never comes").isFalse();
     }
@@ -73,7 +73,7 @@ class WarmupXattrsTest {
   void kvclient_is_memcached_alone() throws IOException {
     InodeId file = tree.file(root, "f", 10);
     WarmupXattrs attributes = attributes();
-    attributes.set(file, lines("add", "single", "/f", "kvclient", "/mnt", "/"));
+    attributes.set(JobsInMemory.ADMIN, file, lines("add", "single", "/f", "kvclient", "/mnt", "/"));
     await(attributes, file, "finished");
     assertThat(tiers.blocks(PersistentCacheTier.MEMCACHED)).hasSize(1);
     assertThat(tiers.blocks(PersistentCacheTier.DISK)).isEmpty();
@@ -88,14 +88,14 @@ class WarmupXattrsTest {
     tiers.allowed.drainPermits();
     tiers.allowed.release(2);
     WarmupXattrs attributes = attributes();
-    attributes.set(d, lines("add", "single", "/mnt/d", "disk", "/mnt", "/"));
+    attributes.set(JobsInMemory.ADMIN, d, lines("add", "single", "/mnt/d", "disk", "/mnt", "/"));
     await(attributes, d, "2/5");
-    assertThat(attributes.list().toStringUtf8()).isEqualTo("1 /mnt/d 2/5\n");
+    assertThat(attributes.list(JobsInMemory.ADMIN).toStringUtf8()).isEqualTo("1 /mnt/d 2/5\n");
 
-    attributes.set(d, lines("cancel"));
+    attributes.set(JobsInMemory.ADMIN, d, lines("cancel"));
     tiers.allowed.release(1000); // for those that are under way
     await(attributes, d, "cancelled");
-    assertThatThrownBy(() -> attributes.set(root, lines("cancel")))
+    assertThatThrownBy(() -> attributes.set(JobsInMemory.ADMIN, root, lines("cancel")))
         .as("of another inode")
         .isInstanceOf(ErrorCodeException.class);
   }
@@ -110,7 +110,9 @@ class WarmupXattrsTest {
             });
     for (int i = 0; i < 20; i++) {
       assertThatThrownBy(
-              () -> attributes.set(list, lines("add", "list", "/list", "disk", "/mnt", "/")))
+              () ->
+                  attributes.set(
+                      JobsInMemory.ADMIN, list, lines("add", "list", "/list", "disk", "/mnt", "/")))
           .hasMessage("damaged");
     }
   }

@@ -1,0 +1,177 @@
+package io.curvefs.client.warmup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.warmup.WarmupControlHandler.Scope;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Warmups of several users on one mount. */
+class WarmupPermissionsTest extends JobsInMemory {
+  private static final int TEAM = 500;
+  private static final WarmupCaller OWNER = user(1001, false);
+  private static final WarmupCaller MEMBER = user(1002, false, TEAM);
+  private static final WarmupCaller MANAGER = user(1003, true);
+
+  private static WarmupCaller user(int uid, boolean managesCache, Integer... groups) {
+    return new WarmupCaller(
+        uid, false, () -> managesCache, () -> new JobCaller(uid, uid, Set.of(groups), 0, true));
+  }
+
+  @BeforeEach
+  void createTree() {
+    tree.file(tree.chmod(tree.directory(root, "private"), 1001, 0, 0700), "secret", 10);
+    tree.file(tree.chmod(tree.directory(root, "searchable"), 1001, 0, 0711), "known", 100);
+    tree.file(tree.chmod(tree.directory(root, "listable"), 1001, 0, 0744), "name", 1000);
+    tree.file(tree.chmod(tree.directory(root, "team"), 1001, TEAM, 0750), "shared", 10_000);
+    tree.chmod(tree.file(root, "unreadable", 100_000), 1001, 0, 0600);
+    tree.link(root, "to-file", "private/secret");
+    tree.link(root, "to-nothing", "/mnt/private/none");
+    tree.link(root, "to-directory", "private");
+  }
+
+  private WarmupJobStatus runAs(WarmupCaller user, WarmupJobRequest request, String... paths)
+      throws IOException {
+    WarmupJobScheduler jobs = opened.isEmpty() ? open() : opened.get(0);
+    return end(jobs, begin(jobs, user.asOwner(), request, paths));
+  }
+
+  @Test
+  void a_walk_reports_only_what_the_user_can_reach() throws IOException {
+    for (WarmupJobKind kind : List.of(WarmupJobKind.ADD, WarmupJobKind.CHECK)) {
+      WarmupJobStatus job =
+          runAs(MEMBER, WarmupJobRequest.of(kind, "", WarmupTierSelection.DISK), "/");
+
+      assertThat(job.bytesTotal()).isEqualTo(10_000);
+      assertThat(failed(job.id()))
+          .containsOnlyKeys(
+              "/private",
+              "/searchable",
+              "/listable",
+              "/unreadable",
+              "/to-file",
+              "/to-nothing",
+              "/to-directory");
+      assertThat(failed(job.id()).values()).containsOnly(WarmupFailureReasons.DENIED);
+      assertThat(skipped(job.id())).isEmpty();
+    }
+    assertThat(runAs(MANAGER, add(), "/").bytesTotal()).isEqualTo(100_000);
+  }
+
+  @Test
+  void a_list_does_not_reveal_whether_a_private_path_exists() throws IOException {
+    List<String> paths = new ArrayList<>();
+    for (int i = 0; i < 20; i++) { // enough for the directory to be listed
+      paths.addAll(List.of("/private/guess" + i, "/private/secret", "/private/../team/shared"));
+    }
+    paths.addAll(List.of("/searchable/known", "/listable/name", "/unreadable", "/private"));
+
+    WarmupJobStatus job = runAs(MEMBER, add(), paths.toArray(String[]::new));
+
+    assertThat(job.bytesTotal()).isEqualTo(100);
+    assertThat(job.filesFailed()).isEqualTo(paths.size() - 1);
+    assertThat(failed(job.id()).values()).containsOnly(WarmupFailureReasons.DENIED);
+  }
+
+  @Test
+  void a_resumed_job_keeps_its_user_and_a_job_without_one_belongs_to_root() throws IOException {
+    WarmupJobStatus waiting =
+        new WarmupJobStatus(
+            1, add(), WarmupJobState.WAITING, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of());
+    for (WarmupOwner owner : new WarmupOwner[] {MEMBER.asOwner(), null}) {
+      Path saved = directory.resolve(owner == null ? "old" : "new");
+      try (WarmupJobStore store = WarmupJobStore.open(saved)) {
+        Files.writeString(store.part(1, WarmupJobStore.JobFileKind.LIST), "/team\0/private\0");
+        store.save(new SavedWarmupJob(waiting, 0, owner));
+      }
+      WarmupJobScheduler jobs = open(saved);
+
+      assertThat(end(jobs, 1).bytesTotal()).isEqualTo(owner == null ? 10_010 : 10_000);
+      assertThat(MEMBER.view(jobs.find(1).orElseThrow()).isPresent()).isEqualTo(owner != null);
+    }
+  }
+
+  private static String read(WarmupControlHandler handler, WarmupCaller caller, String name)
+      throws IOException {
+    return Objects.requireNonNull(handler.get(new Scope(null, caller), name)).toStringUtf8();
+  }
+
+  @Test
+  void only_its_user_and_admins_see_the_paths_of_a_job() throws IOException {
+    runAs(
+        OWNER,
+        WarmupJobRequest.of(WarmupJobKind.ADD, "/private", WarmupTierSelection.DISK),
+        "/private/none");
+    WarmupControlHandler handler = new WarmupControlHandler(opened.get(0));
+    WarmupXattrs xattrs = new WarmupXattrs(opened.get(0), "/mnt", (file, part) -> {});
+    ByteString id = ByteString.copyFromUtf8("1");
+
+    for (String name : List.of("jobs", "job.1", "failed.1.0")) {
+      assertThat(read(handler, OWNER, name)).contains("/private");
+      assertThat(read(handler, ADMIN, name)).contains("/private");
+      assertThat(read(handler, MANAGER, name)).doesNotContain("/private");
+    }
+    assertThat(read(handler, MEMBER, "jobs")).isEqualTo("[]");
+    assertThat(handler.get(new Scope(null, MEMBER), "job.1")).isNull();
+    assertThatThrownBy(() -> read(handler, MEMBER, "failed.1.0"))
+        .hasMessage(ErrorCode.ENODATA.text());
+    assertThatThrownBy(() -> handler.set(new Scope(null, MEMBER), "cancel", id))
+        .hasMessage(ErrorCode.ENODATA.text());
+    assertThat(handler.set(new Scope(null, MANAGER), "cancel", id)).isTrue();
+    assertThat(xattrs.list(MEMBER).toStringUtf8()).isEmpty();
+    assertThat(xattrs.list(MANAGER).toStringUtf8()).startsWith("1 " + WarmupCaller.HIDDEN_TITLE);
+  }
+
+  @Test
+  void a_list_file_must_be_readable_and_may_have_any_line_ends() throws IOException {
+    tree.file(root, "a", 1);
+    tree.file(root, "a ", 2);
+    tree.file(root, "b", 4);
+    tree.file(root, "c\rd", 8);
+    InodeId list = tree.chmod(tree.file(root, "list", 1), 1001, 0, 0622);
+    String lines = "/mnt/a \r\n  \n/mnt/c\rd\r\n/mnt/a\t\n" + "/mnt/b \r".repeat(10_000);
+    WarmupJobScheduler jobs = open();
+    WarmupXattrs xattrs =
+        new WarmupXattrs(jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines)));
+    ByteString request = ByteString.copyFromUtf8("add\nlist\n/list");
+
+    assertThatThrownBy(() -> xattrs.set(MEMBER, list, request)).hasMessage(ErrorCode.EACCES.text());
+    xattrs.set(OWNER, list, request);
+
+    assertThat(end(jobs, 1).bytesTotal()).isEqualTo(2 + 8 + 1 + 40_000);
+    assertThat(xattrs.get(OWNER, list).toStringUtf8()).isEqualTo("finished");
+    assertThatThrownBy(() -> xattrs.get(MEMBER, list)).hasMessage(ErrorCode.ENODATA.text());
+  }
+
+  @Test
+  void one_user_takes_neither_all_slots_nor_the_history() throws IOException {
+    tree.file(root, "empty", 0);
+    int early = runAs(MEMBER, add(), "/empty").id();
+    WarmupJobScheduler jobs = opened.get(0);
+    for (int i = 0; i < 70; i++) {
+      runAs(
+          OWNER, WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/empty");
+    }
+    tiers.allowed.drainPermits();
+    for (int i = 0; i < 64; i++) {
+      begin(jobs, OWNER.asOwner(), add(), "/private");
+    }
+
+    assertThatThrownBy(() -> runAs(OWNER, add(), "/empty"))
+        .hasMessageContaining("64 of them yours");
+    assertThat(runAs(MEMBER, add(), "/empty").filesCached()).isOne();
+    assertThat(jobs.find(early)).isPresent();
+  }
+}
