@@ -10,7 +10,6 @@ import software.amazon.awssdk.auth.credentials.AwsSessionCredentials;
 import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.profiles.Profile;
 import software.amazon.awssdk.profiles.ProfileFile;
-import software.amazon.awssdk.profiles.ProfileFileLocation;
 import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
 
 /**
@@ -21,7 +20,7 @@ public final class AwsSettings {
   private final @Nullable String profileOption;
   private final Map<String, String> environment;
   private final ProfileFile files;
-  private final @Nullable RuntimeException readFailure;
+  private final @Nullable AwsProfileException readFailure;
 
   /**
    * Reads the config and credentials files. They count as empty if they are malformed, because a
@@ -33,10 +32,10 @@ public final class AwsSettings {
     this.profileOption = profileOption;
     this.environment = environment;
     ProfileFile read = ProfileFile.aggregator().build();
-    RuntimeException failure = null;
+    AwsProfileException failure = null;
     try {
-      read = ProfileFile.defaultProfileFile();
-    } catch (RuntimeException e) {
+      read = AwsProfileFile.readBoth();
+    } catch (AwsProfileException e) {
       failure = e;
     }
     this.files = read;
@@ -45,12 +44,9 @@ public final class AwsSettings {
 
   /** Fails if the files are malformed, or lack the profile that was named. */
   public void requireValid() {
-    String paths =
-        ProfileFileLocation.configurationFilePath()
-            + " or "
-            + ProfileFileLocation.credentialsFilePath();
+    String paths = AwsProfileFile.CONFIG.path() + " or " + AwsProfileFile.CREDENTIALS.path();
     if (readFailure != null) {
-      throw new AwsProfileException("cannot read " + paths + ": " + readFailure.getMessage());
+      throw readFailure;
     }
     if (profile().isEmpty() && (profileOption != null || !profileName().equals("default"))) {
       throw new AwsProfileException(
@@ -145,7 +141,8 @@ public final class AwsSettings {
   /** Returns the {@code aws} command that gives the profile new credentials. */
   String loginCommand() {
     String command = usesSso() ? "sso login" : hasAny("login_session") ? "login" : "configure";
-    return "aws " + command + " --profile " + profileName();
+    String name = profileName();
+    return "aws " + command + " --profile " + (name.contains(" ") ? '"' + name + '"' : name);
   }
 
   private boolean usesSso() {
@@ -157,7 +154,7 @@ public final class AwsSettings {
   }
 
   private Optional<Profile> profile() {
-    return files.profile(profileName());
+    return files.profile(AwsFileSyntax.sdkName(profileName()));
   }
 
   private Optional<String> property(String name) {

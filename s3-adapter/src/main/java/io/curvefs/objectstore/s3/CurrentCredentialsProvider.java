@@ -11,7 +11,6 @@ import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider;
 import software.amazon.awssdk.core.exception.SdkClientException;
-import software.amazon.awssdk.profiles.ProfileFileSupplier;
 import software.amazon.awssdk.utils.IoUtils;
 
 /**
@@ -65,14 +64,22 @@ final class CurrentCredentialsProvider implements AwsCredentialsProvider, AutoCl
       return new Lookup(
           settings,
           ProfileCredentialsProvider.builder()
-              .profileFile(ProfileFileSupplier.defaultSupplier())
-              .profileName(profile.name())
+              .profileFile(AwsProfileFile.reloading())
+              .profileName(AwsFileSyntax.sdkName(profile.name()))
               .build());
     }
-    return new Lookup(settings, DefaultCredentialsProvider.builder().build());
+    return new Lookup(
+        settings,
+        DefaultCredentialsProvider.builder()
+            .profileFile(AwsProfileFile.reloading())
+            .profileName(AwsFileSyntax.sdkName(settings.profileName()))
+            .build());
   }
 
   private static RuntimeException explained(Lookup lookup, RuntimeException failure) {
+    if (failure instanceof AwsProfileException) { // a file has become malformed
+      return failure;
+    }
     AwsSettings settings = lookup.settings;
     boolean isChain = lookup.provider instanceof DefaultCredentialsProvider;
     if (isChain && !settings.hasCredentials()) {

@@ -111,7 +111,12 @@ final class LazySdkClient {
           .dualstackEnabled(false);
     }
     try {
-      return builder.build();
+      return builder
+          .overrideConfiguration(
+              builder.overrideConfiguration().toBuilder()
+                  .defaultProfileFile(AwsProfileFile.readBoth())
+                  .build())
+          .build();
     } catch (IllegalArgumentException e) { // the SDK parses the profiles even if it needs none
       throw new IllegalArgumentException(
           "invalid AWS settings (%s): check ~/.aws/config, ~/.aws/credentials and the AWS_ variables"

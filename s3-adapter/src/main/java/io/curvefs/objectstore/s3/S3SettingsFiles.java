@@ -3,8 +3,6 @@ package io.curvefs.objectstore.s3;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
-import software.amazon.awssdk.profiles.ProfileFileLocation;
-import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
 
 /** The local files from which S3 clients read their certificates, credentials and settings. */
 public final class S3SettingsFiles {
@@ -16,12 +14,8 @@ public final class S3SettingsFiles {
   public static Map<String, Path> byProperty() {
     Map<String, Path> files = new HashMap<>();
     files.put(CaBundle.PROPERTY, CaBundle.OF_PROCESS.file());
-    files.put(
-        ProfileFileSystemSetting.AWS_CONFIG_FILE.property(),
-        ProfileFileLocation.configurationFilePath());
-    files.put(
-        ProfileFileSystemSetting.AWS_SHARED_CREDENTIALS_FILE.property(),
-        ProfileFileLocation.credentialsFilePath());
+    files.put(AwsProfileFile.CONFIG.property(), AwsProfileFile.CONFIG.path());
+    files.put(AwsProfileFile.CREDENTIALS.property(), AwsProfileFile.CREDENTIALS.path());
     String trustStore = System.getProperty(TRUST_STORE);
     if (trustStore != null) {
       files.put(TRUST_STORE, Path.of(trustStore));

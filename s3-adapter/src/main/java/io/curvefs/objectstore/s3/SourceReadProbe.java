@@ -8,7 +8,6 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.ImportSource;
 import java.time.Duration;
 import java.util.List;
-import software.amazon.awssdk.profiles.ProfileFileLocation;
 
 /**
  * Tests whether this mount can read an import source. That the command can list it proves little:
@@ -109,7 +108,7 @@ public final class SourceReadProbe {
             : ". To supply credentials, ";
     return usesHostCredentials(source)
         ? "%s%s, or give each host a role or keys in %s (--profile selects a profile there)"
-            .formatted(first, STORE_KEYS, ProfileFileLocation.credentialsFilePath())
+            .formatted(first, STORE_KEYS, AwsProfileFile.CREDENTIALS.path())
         : first + STORE_KEYS;
   }
 }

@@ -21,7 +21,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import software.amazon.awssdk.core.exception.SdkClientException;
+import software.amazon.awssdk.profiles.ProfileFile;
 
 /** Settings, credentials and regions, against mocks on loopback. */
 @Timeout(180)
@@ -210,5 +213,77 @@ class AwsSettingsTest {
         System.out.println(provider.resolveCredentials().accessKeyId());
       }
     }
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "[profile my-lab]\n  aws_access_key_id = key\n  aws_secret_access_key = s\n  region = r",
+        "[profile other]\n\tregion = x\n[profile my-lab]\n%s",
+        "[profile my-lab]\n  # note\ns3 =\n  ; note\n  addressing_style = path\n%s",
+        "[profile my-lab]\naws_access_key_id: key\naws_secret_access_key:s\nregion : r # note",
+        "[profile my-lab]\r\nAWS_ACCESS_KEY_ID=key\r\nAWS_Secret_Access_Key=s\r\nREGION=r\r\n",
+        "\ufeff[plugins]\nx\n  [profile 'my-lab'] ; [note]\n%s",
+        "[profile \"my lab\"]\n%s"
+      })
+  void files_are_read_as_by_the_aws_command(String text) throws IOException {
+    Files.writeString(
+        config, text.replace("%s", "aws_access_key_id=key\naws_secret_access_key=s\nregion=r"));
+    AwsSettings settings = new AwsSettings(text.contains("my lab") ? "my lab" : "my-lab", Map.of());
+    settings.requireValid();
+    assertThat(settings.region()).hasValue("r");
+    assertThat(settings.longTermKeys()).isEqualTo(S3Credentials.of("key", "s"));
+    assertThat(S3SettingsFiles.byProperty()).containsEntry("aws.configFile", config);
+  }
+
+  @Test
+  void a_role_is_assumed_at_the_endpoint_of_an_indented_file() throws IOException {
+    server.createContext(
+        "/",
+        exchange ->
+            respond(
+                exchange,
+                200,
+                """
+                <AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>assumed</AccessKeyId>
+                <SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>
+                <Expiration>2099-01-01T00:00:00Z</Expiration></Credentials>
+                <AssumedRoleUser><Arn>arn:aws:sts::111111111111:assumed-role/r/s</Arn></AssumedRoleUser>
+                </AssumeRoleResult></AssumeRoleResponse>
+                """));
+    Files.writeString(
+        config,
+        """
+        [default]
+          endpoint_url: %s
+        [profile "my keys"]
+          aws_access_key_id = key
+          aws_secret_access_key = s
+        [profile lab]
+          region = us-east-1
+          role_arn = arn:aws:iam::111111111111:role/r
+          source_profile = my keys
+        """
+            .formatted(url));
+    lab(Map.of()).requireValid();
+    // Checked first, so that the request below cannot go to AWS.
+    assertThat(
+            ProfileFile.defaultProfileFile()
+                .profile("default")
+                .orElseThrow()
+                .property("endpoint_url"))
+        .hasValue(url);
+    try (CurrentCredentialsProvider provider =
+        new CurrentCredentialsProvider(() -> new S3Credentials.Profile("lab"))) {
+      assertThat(provider.resolveCredentials().accessKeyId()).isEqualTo("assumed");
+    }
+  }
+
+  @Test
+  void a_syntax_error_names_the_file_and_line_but_no_secret() throws IOException {
+    Files.writeString(config, "[profile lab]\n\naws_secret_access_key hidden\n");
+    assertThatThrownBy(lab(Map.of())::requireValid)
+        .hasMessageStartingWith("cannot read " + config + ", line 3: ")
+        .hasMessageNotContaining("hidden");
   }
 }
