@@ -71,6 +71,7 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
           "give either a new directory DST, or --in-place to roll DIR back");
     }
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
+    source.requireTrustedSnapshots();
     if (destination != null) {
       return restore(source, destination.toAbsolutePath());
     }

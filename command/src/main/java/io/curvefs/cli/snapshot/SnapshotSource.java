@@ -1,13 +1,16 @@
 package io.curvefs.cli.snapshot;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.SnapshotDirectory;
 import io.curvefs.client.tree.SnapshotLayout;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Objects;
@@ -20,6 +23,8 @@ import java.util.Objects;
  *     of its mount
  */
 record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name) {
+  private static final int STICKY = 01000;
+
   /** Resolves a DIR argument, following symbolic links. */
   static SnapshotSource of(String argument) throws IOException {
     if (argument.isEmpty()) {
@@ -62,6 +67,27 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
   /** Returns the directory that holds the snapshots. */
   Path snapshots() {
     return parent.resolve(FileNameCodec.path(FileNameCodec.of(name) + SnapshotLayout.SUFFIX));
+  }
+
+  /**
+   * Applies {@link SnapshotDirectory#requireTrustedOwner} for a job that is given only a snapshot,
+   * and so cannot tell by which name the user has found it.
+   */
+  void requireTrustedSnapshots() throws IOException {
+    if (((int) Files.getAttribute(parent, "unix:mode") & STICKY) == 0
+        || !Files.exists(snapshots(), LinkOption.NOFOLLOW_LINKS)) {
+      return;
+    }
+    int caller = ProcessStatus.uid();
+    boolean hasTree = Files.exists(tree(), LinkOption.NOFOLLOW_LINKS);
+    if (hasTree || caller != 0) { // root restores a deleted tree with its former owners
+      SnapshotDirectory.requireTrustedOwner(
+          name, owner(snapshots()), owner(parent), hasTree ? owner(tree()) : caller, caller);
+    }
+  }
+
+  private static int owner(Path path) throws IOException {
+    return (int) Files.getAttribute(path, "unix:uid", LinkOption.NOFOLLOW_LINKS);
   }
 
   Path existingSnapshot(String snapshotName) throws IOException {

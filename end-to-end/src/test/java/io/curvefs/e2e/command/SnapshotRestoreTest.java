@@ -264,6 +264,19 @@ setfacl -b kept; setfattr -x user.old kept; setfattr -n user.new -v 1 kept; chow
     assertThat(Shell.bash(tree, restore)).contains("already matches");
   }
 
+  @Test
+  void another_users_snapshot_directory_in_a_sticky_parent_is_not_restored() {
+    Shell.bash(one.root(), "mkdir -m 1777 scratch");
+    Path tree = tree("scratch/data", "touch file");
+    Path copy = one.path("scratch/copy");
+    Shell.bash(tree, "chown 1000 ../data.snapshots");
+    assertThat(snapshot("restore", tree, "v1", copy).oneLineError())
+        .contains("belongs to uid 1000");
+    assertThat(copy).doesNotExist();
+    Shell.bash(tree, "chown 1000 .");
+    snapshot("restore", tree, "v1", copy).ok();
+  }
+
   /** Every write has new bytes, and some keep the size and the modification time. */
   private static String randomChanges(Random random) {
     List<String> changes =

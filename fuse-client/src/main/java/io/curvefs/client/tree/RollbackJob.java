@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.tree.RollbackPlan.DirectoryChanges;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.RollBackTree;
 import io.curvefs.proto.SnapshotTree;
@@ -29,6 +30,10 @@ record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree request) i
     SnapshotDirectory snapshots =
         SnapshotDirectory.findOrCreate(
             namespace, mount.vfs().trees(), job.caller(), job.directory(), name);
+    if (source.top().getParent() != snapshots.id().value()) {
+      throw new ErrorCodeException(
+          ErrorCode.EINVAL, "the snapshot belongs to another tree: restore it to a new directory");
+    }
     snapshots.stage(request.getSaveAs()).close(); // checks that the caller may write there
     InodeId tree = name.isEmpty() ? job.directory() : namespace.fetchChild(job.directory(), name);
     RestoreStaging.removeAbandoned(mount, job, snapshots.id());

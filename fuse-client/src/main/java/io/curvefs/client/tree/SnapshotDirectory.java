@@ -104,7 +104,7 @@ public final class SnapshotDirectory {
   /**
    * Like {@link #find}, but creates a missing directory. It gets the tree's group, mode and ACL,
    * and the tree's owner unless that would keep the caller from writing to it. The ACL then admits
-   * that owner.
+   * that owner. In a sticky parent, see {@link #requireTrustedOwner}.
    */
   public static SnapshotDirectory findOrCreate(
       NamespaceClient namespace,
@@ -115,18 +115,27 @@ public final class SnapshotDirectory {
       throws ErrorCodeException {
     SnapshotDirectory found = find(namespace, kernel, caller, parent, source);
     if (found != null) {
+      found.requireTrusted(parent, source);
       return found;
     }
     ByteString name = SnapshotLayout.directoryName(source);
-    if (!caller.may(namespace.freshAttributes(parent), MODIFY)) {
+    Attributes above = namespace.freshAttributes(parent);
+    if (!caller.may(above, MODIFY)) {
       throw new ErrorCodeException(
           ErrorCode.EACCES,
           "no permission to create the directory "
               + name.toStringUtf8()
               + ": ask the owner of its parent to create it for you");
     }
-    Attributes tree =
-        namespace.freshAttributes(source.isEmpty() ? parent : namespace.fetchChild(parent, source));
+    Attributes tree = treeOf(namespace, parent, source);
+    int owner = caller.may(tree, MODIFY) ? tree.uid() : caller.uid();
+    if (above.isSticky() && !isTrustedOwner(owner, above.uid(), tree.uid())) {
+      throw new ErrorCodeException(
+          ErrorCode.EACCES,
+          ("in a sticky directory, the first snapshot needs write access to the tree: ask its owner"
+                  + " (uid %s) to create %s for you, or copy the tree with 'curvefs clone'")
+              .formatted(Integer.toUnsignedString(tree.uid()), name.toStringUtf8()));
+    }
     int mode = (tree.mode() & STICKY_AND_ACCESS_BITS) | OWNER_ONLY;
     Create.Builder create =
         Create.newBuilder()
@@ -134,7 +143,7 @@ public final class SnapshotDirectory {
             .setName(name)
             .setType(FileType.DIRECTORY)
             .setMode(mode)
-            .setUid(caller.may(tree, MODIFY) ? tree.uid() : caller.uid())
+            .setUid(owner)
             .setGid(tree.gid());
     try {
       long made = namespace.mutator().create(create).id().value();
@@ -161,7 +170,46 @@ public final class SnapshotDirectory {
       throw new ErrorCodeException(
           ErrorCode.ENOENT, name.toStringUtf8() + " was just removed: try again");
     }
+    found.requireTrusted(parent, source);
     return found;
+  }
+
+  private static Attributes treeOf(NamespaceClient namespace, InodeId parent, ByteString source)
+      throws ErrorCodeException {
+    return namespace.freshAttributes(
+        source.isEmpty() ? parent : namespace.fetchChild(parent, source));
+  }
+
+  private void requireTrusted(InodeId parent, ByteString source) throws ErrorCodeException {
+    Attributes above = ordinary.freshAttributes(parent);
+    if (above.isSticky()) {
+      int tree = treeOf(ordinary, parent, source).uid();
+      requireTrustedOwner(
+          source, ordinary.freshAttributes(id).uid(), above.uid(), tree, caller.uid());
+    }
+  }
+
+  /**
+   * Checks the owner of a snapshot directory in a sticky parent. Anyone can take a name there, but
+   * only root and the owners of the parent and the tree can replace the tree. All numbers are uids.
+   *
+   * @param source the tree's name
+   */
+  public static void requireTrustedOwner(
+      ByteString source, int owner, int parent, int tree, int caller) throws ErrorCodeException {
+    if (owner != caller && !isTrustedOwner(owner, parent, tree)) {
+      throw new ErrorCodeException(
+          ErrorCode.EACCES,
+          ("%s is in a sticky directory and belongs to uid %s, who does not own the tree and may have"
+                  + " put other files there: ask that user or root to rename it, or root to change its owner")
+              .formatted(
+                  SnapshotLayout.directoryName(source).toStringUtf8(),
+                  Integer.toUnsignedString(owner)));
+    }
+  }
+
+  private static boolean isTrustedOwner(int owner, int parent, int tree) {
+    return owner == 0 || owner == parent || owner == tree;
   }
 
   /**

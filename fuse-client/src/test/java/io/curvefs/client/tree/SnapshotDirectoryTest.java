@@ -322,7 +322,7 @@ class SnapshotDirectoryTest {
 
   @Test
   void a_reader_who_takes_the_first_snapshot_does_not_lock_out_the_owner() throws IOException {
-    InodeId scratch = namespace.mutator().create(directory(ROOT, NEW).setMode(01777)).id();
+    InodeId scratch = namespace.mutator().create(directory(ROOT, NEW).setMode(0777)).id();
     namespace.mutator().create(directory(scratch, NEW).setGid(7).setMode(0755));
     JobCaller reader = new JobCaller(CREATOR, CREATOR, Set.of(), 0, true);
 

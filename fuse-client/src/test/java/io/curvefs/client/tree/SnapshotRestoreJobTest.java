@@ -30,6 +30,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.function.Predicate;
@@ -475,5 +476,51 @@ class SnapshotRestoreJobTest {
     assertThat(names(tree)).containsExactly(".snapshots", "inner", "inner.snapshots");
     assertThat(names(nested)).containsExactly("late.replaced", "v1");
     assertThat(names(snapshots())).containsExactly("saved", "v1");
+  }
+
+  private static JobCaller user(int uid) {
+    return new JobCaller(uid, uid, Set.of(), 0, true);
+  }
+
+  private void snapshotAs(JobCaller caller) throws IOException {
+    SnapshotTree request =
+        SnapshotTree.newBuilder().setSource(name("tree")).setName(name("v1")).build();
+    new TreeJobContext(caller, parent, 4).run(new SnapshotCreateJob(services(other), request));
+  }
+
+  private static void chown(InodeId inode, int uid) throws IOException {
+    other.namespace.setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setUid(uid));
+  }
+
+  @Test
+  void in_a_sticky_directory_another_user_cannot_provide_a_trees_snapshots() throws IOException {
+    other.namespace.setAttributes(
+        SetAttributes.newBuilder().setInode(parent.value()).setMode(01777));
+    chown(tree, 1);
+    assertThatThrownBy(() -> snapshotAs(user(2)))
+        .hasMessageContaining("needs write access to the tree");
+    assertThat(names(parent)).containsExactly("tree");
+
+    snapshotAs(user(1));
+    InodeId snapshot = other.namespace.fetchChild(snapshots(), name("v1"));
+    fill("new", 1);
+    chown(snapshots(), 2);
+    for (JobCaller caller : List.of(user(1), JobCaller.ROOT)) {
+      assertThatThrownBy(() -> new TreeJobContext(caller, parent, 4).run(rollback(snapshot)))
+          .hasMessageContaining("belongs to uid 2");
+    }
+    assertThat(names(tree)).containsExactly("new0");
+
+    chown(snapshots(), 1);
+    context().run(rollback(snapshot));
+    assertThat(names(tree)).isEmpty();
+  }
+
+  @Test
+  void a_rollback_refuses_the_snapshot_of_another_tree() throws IOException {
+    InodeId foreign = snapshotAndChange();
+    makeTree();
+    assertThatThrownBy(() -> context().run(rollback(foreign))).hasMessageContaining("another tree");
+    assertThat(names(tree)).isEmpty();
   }
 }
