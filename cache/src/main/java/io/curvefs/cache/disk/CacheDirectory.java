@@ -25,7 +25,6 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.nio.file.attribute.UserPrincipal;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -102,14 +101,9 @@ final class CacheDirectory {
    * @throws IOException with a user-facing message, if the directory must not be used
    */
   static CacheDirectory open(Path directory, UUID namespace) throws IOException {
-    Path root = directory.resolve(namespace.toString());
+    Path root;
     try {
-      if (!Files.exists(directory, NOFOLLOW_LINKS)) {
-        Files.createDirectories(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
-      }
-      requirePrivate(directory);
-      makeDirectory(root);
-      requirePrivate(root);
+      root = CacheDirectoryAccess.prepare(directory, namespace);
       makeDirectory(root.resolve("blocks"));
       makeDirectory(root.resolve("mounts"));
       makeDirectory(root.resolve("files"));
@@ -119,43 +113,6 @@ final class CacheDirectory {
           e);
     }
     return new CacheDirectory(root, namespace);
-  }
-
-  private static void requirePrivate(Path directory) throws IOException {
-    PosixFileAttributes attributes =
-        Files.readAttributes(directory, PosixFileAttributes.class, NOFOLLOW_LINKS);
-    String remedy = null;
-    if (attributes.isSymbolicLink()) {
-      remedy = "is a symbolic link: specify the directory that it points to";
-    } else if (!attributes.isDirectory()) {
-      remedy = "is not a directory: choose another";
-    } else {
-      UserPrincipal self = ownerOfNewFile(directory);
-      if (!attributes.owner().equals(self)) {
-        remedy =
-            "belongs to user %s, not to %s: choose another"
-                .formatted(attributes.owner().getName(), self.getName());
-      } else if (attributes.permissions().contains(PosixFilePermission.GROUP_WRITE)
-          || attributes.permissions().contains(PosixFilePermission.OTHERS_WRITE)) {
-        remedy = "is writable by other users: chmod 700 it, or choose another";
-      }
-    }
-    if (remedy != null) {
-      throw new IOException("cache directory " + directory + " " + remedy);
-    }
-  }
-
-  /**
-   * Returns the owner that the directory's file system assigns to files created by this process.
-   */
-  private static UserPrincipal ownerOfNewFile(Path directory) throws IOException {
-    Path probe = directory.resolve(".owner-" + UUID.randomUUID() + TEMPORARY_SUFFIX);
-    Files.createFile(probe, LocalFiles.OWNER_ONLY_FILE);
-    try {
-      return Files.getOwner(probe, NOFOLLOW_LINKS);
-    } finally {
-      Files.deleteIfExists(probe);
-    }
   }
 
   /** The directory that holds the namespace. */
@@ -507,7 +464,7 @@ final class CacheDirectory {
     }
   }
 
-  private static void makeDirectory(Path directory) throws IOException {
+  static void makeDirectory(Path directory) throws IOException {
     try {
       Files.createDirectory(directory, LocalFiles.OWNER_ONLY_DIRECTORY);
     } catch (FileAlreadyExistsException e) {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -62,10 +63,12 @@ class CacheDirectoryTest {
   }
 
   @Test
-  void a_symbolic_link_is_refused() throws IOException {
+  void only_the_configured_directory_may_be_a_symbolic_link() throws IOException {
     Path real = Files.createDirectory(parent.resolve("real"), owner());
     Path link = Files.createSymbolicLink(parent.resolve("link"), real);
-    assertRefused(link, "is a symbolic link: specify the directory that it points to");
+    UUID other = new UUID(1, 2);
+    assertThat(CacheDirectory.open(link, other).root())
+        .isEqualTo(real.toRealPath().resolve(other.toString()));
     Files.createSymbolicLink(real.resolve(NAMESPACE.toString()), parent);
     assertRefused(real, "is a symbolic link");
   }
@@ -84,13 +87,27 @@ class CacheDirectoryTest {
     Path foreign = Files.createDirectory(parent.resolve("foreign"), owner());
     Files.setAttribute(foreign, "unix:uid", 12345);
     assertRefused(foreign, "belongs to user 12345, not to");
+    Path link = Files.createSymbolicLink(parent.resolve("link"), parent);
+    Files.setAttribute(link, "unix:uid", 12345, LinkOption.NOFOLLOW_LINKS);
+    assertRefused(link, "is a symbolic link of another user");
   }
 
   @Test
   void a_directory_that_others_may_write_to_is_refused() throws IOException {
     Path open = Files.createDirectory(parent.resolve("open"));
-    Files.setPosixFilePermissions(open, PosixFilePermissions.fromString("rwxrwxr-x"));
+    Files.setPosixFilePermissions(open, PosixFilePermissions.fromString("rwxrwxrwx"));
     assertRefused(open, "is writable by other users: chmod 700 it, or choose another");
+    Files.setPosixFilePermissions(open, PosixFilePermissions.fromString("rwxrwxr-x"));
+    Files.createFile(open.resolve("shared-with-the-group"));
+    assertRefused(open, "is writable by other users: chmod 700 it, or choose another");
+  }
+
+  @Test
+  void a_directory_that_was_created_with_umask_002_becomes_private() throws IOException {
+    Files.createDirectory(parent.resolve("log"));
+    Files.setPosixFilePermissions(parent, PosixFilePermissions.fromString("rwxrwxr-x"));
+    CacheDirectory.open(parent, NAMESPACE);
+    assertThat(Files.getPosixFilePermissions(parent)).isEqualTo(owner().value());
   }
 
   private static void assertRefused(Path directory, String why) {

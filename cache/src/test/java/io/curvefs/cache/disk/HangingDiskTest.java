@@ -391,7 +391,7 @@ class HangingDiskTest {
   @Test
   void a_directory_that_must_not_be_used_prevents_the_mount_though_another_one_hangs()
       throws Exception {
-    Files.createSymbolicLink(parent.resolve("link"), parent);
+    Files.createSymbolicLink(parent.resolve("link"), parent.resolve("missing"));
     Future<DiskTier> mount =
         Threads.startAll(1, i -> () -> openBeside("cache", nanos::get, "cache", "link")).get(0);
     Threads.until(() -> opening.get() == 1 && threads("curvefs-cache-open").count() == 1);
