@@ -46,6 +46,18 @@ class_archive() {
   echo "$2/classes/${release%% *}.jsa"
 }
 
+# Exports CURVEFS_USER_HOME: $HOME if it replaces the home directory of the passwd entry, and else nothing. su and sudo may
+# leave another user's $HOME, which is ignored. Workers keep the choice that was made for their mount.
+choose_home() {
+  [ -z "${CURVEFS_SUPERVISOR:-}" ] || return 0
+  export CURVEFS_USER_HOME=
+  [[ ${HOME:-} == /?* && ${CURVEFS_JAVA_FLAGS:-} != *-Duser.home=* && $HOME != "$(unset HOME && echo ~)" ]] || return 0
+  if [[ -d $HOME && -w $HOME && ($EUID != 0 || -O $HOME) ]]; then
+    CURVEFS_USER_HOME=$HOME
+  fi
+}
+choose_home
+
 # Whether libraries can be unpacked into a directory and run from there.
 runs_programs() {
   local probe runs=1
@@ -65,7 +77,7 @@ find_tmp() {
   [ ! -L /tmp ] && [ -w /tmp ] && [[ ! $mounts =~ \ /(tmp)?\ [^\ ]+\ [^\ ]*noexec ]] && return
   runs_programs /tmp && return
   for CURVEFS_TMP in ${TMPDIR:+"$TMPDIR"} /var/tmp "${HOME:-/root}/.cache/curvefs/tmp" /var/cache/curvefs/tmp; do
-    case $CURVEFS_TMP in */curvefs/tmp) mkdir -p "$CURVEFS_TMP" 2> /dev/null ;; esac
+    case $CURVEFS_TMP in */curvefs/tmp) (umask 077 && mkdir -p "$CURVEFS_TMP") 2> /dev/null ;; esac
     if runs_programs "$CURVEFS_TMP"; then
       export TMPDIR=$CURVEFS_TMP
       return

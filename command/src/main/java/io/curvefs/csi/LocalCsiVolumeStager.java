@@ -10,6 +10,7 @@ import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.grpc.Status;
 import java.io.IOException;
@@ -145,11 +146,12 @@ public final class LocalCsiVolumeStager implements CsiMountProcessLauncher {
           Status.Code.FAILED_PRECONDITION,
           "the staging path " + staging + " is not a directory: the caller must create it");
     }
-    Files.createDirectories(settings.state().resolve("staged"));
+    LocalFiles.createPrivateDirectory(settings.state().resolve("staged"));
     Files.writeString(stagingRecordPath(staging), wanted);
     if (settings.handover() != null) {
       settings.handover().save(staging, request);
     }
+    LocalFiles.makePrivate(settings.state().resolve("logs"));
     logForwarder.follow(handle.toString(), logFile(handle));
     try {
       mount(request);

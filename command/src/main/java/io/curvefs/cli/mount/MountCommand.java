@@ -7,6 +7,7 @@ import io.curvefs.client.mount.WorkerSuccession;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionHelp;
 import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.runtime.io.HomeDirectory;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
@@ -132,7 +133,7 @@ public final class MountCommand implements Callable<Integer> {
         MountOptions.parse(
             String.join(",", options),
             System.getProperty("user.name").equals("root"),
-            Path.of(System.getProperty("user.home")));
+            HomeDirectory.current());
     MountSourceAddress source = MountSourceAddress.parse(spec);
     boolean isFirst = supervisor == null || !supervisor.hasState();
     LauncherNotifier notifier = new LauncherNotifier(!foreground && isFirst, supervisor);

@@ -19,6 +19,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
@@ -80,8 +81,8 @@ public final class Quickstart {
 
   /** Returns the settings of an earlier run, or chooses new ones. */
   private QuickstartSettings settings() throws IOException {
-    for (Path directory : List.of(paths.logs(), paths.cache())) {
-      Files.createDirectories(directory);
+    for (Path directory : List.of(paths.logs(), paths.cache(), paths.s3(), paths.metaserver())) {
+      LocalFiles.createPrivateDirectory(directory);
     }
     Optional<QuickstartSettings> saved = QuickstartSettings.load(paths.data());
     if (saved.isEmpty()) {

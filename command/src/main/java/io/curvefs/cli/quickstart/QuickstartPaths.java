@@ -3,9 +3,10 @@ package io.curvefs.cli.quickstart;
 import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import io.curvefs.runtime.io.HomeDirectory;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -40,15 +41,13 @@ public record QuickstartPaths(Path data, Path mount) {
     }
     return new QuickstartPaths(
         chosen,
-        remembered.map(QuickstartSettings::mount).orElse(homeDirectory().resolve("curvefs")));
+        remembered
+            .map(QuickstartSettings::mount)
+            .orElse(HomeDirectory.current().resolve("curvefs")));
   }
 
   private static Path dataDefault() {
-    return homeDirectory().resolve(".curvefs-quickstart");
-  }
-
-  private static Path homeDirectory() {
-    return Path.of(System.getProperty("user.home"));
+    return HomeDirectory.locate(".curvefs-quickstart");
   }
 
   /**
@@ -71,8 +70,8 @@ public record QuickstartPaths(Path data, Path mount) {
 
   /** Locks the data directory against other commands until the returned channel is closed. */
   FileChannel lock() throws IOException {
-    FileChannel channel =
-        FileChannel.open(Files.createDirectories(run()).resolve("lock"), CREATE, WRITE);
+    LocalFiles.createPrivateDirectory(run());
+    FileChannel channel = FileChannel.open(run().resolve("lock"), CREATE, WRITE);
     if (channel.tryLock() == null) {
       channel.close();
       throw new IOException(

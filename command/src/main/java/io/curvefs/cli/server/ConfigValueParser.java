@@ -1,5 +1,6 @@
 package io.curvefs.cli.server;
 
+import io.curvefs.runtime.io.HomeDirectory;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -30,7 +31,7 @@ final class ConfigValueParser {
     }
     String value = requireNonEmpty(COMMENT.matcher(text).replaceFirst("").strip());
     if (isPath && (value.equals("~") || value.startsWith("~/"))) {
-      return System.getProperty("user.home") + value.substring(1);
+      return HomeDirectory.locate(value.substring(1)).toString();
     }
     if (isPath && value.startsWith("~")) {
       throw new IllegalArgumentException(

@@ -39,6 +39,7 @@ import io.curvefs.cli.trash.TrashCommand;
 import io.curvefs.cli.tree.RemoveCommand;
 import io.curvefs.cli.volume.VolumeCommand;
 import io.curvefs.csi.CsiCommand;
+import io.curvefs.runtime.io.HomeDirectory;
 import picocli.CommandLine.Command;
 
 /** The {@code curvefs} command. */
@@ -92,20 +93,9 @@ public final class Curvefs {
   private Curvefs() {}
 
   public static void main(String[] args) {
-    defaultHomeDirectory();
+    HomeDirectory.select(System.getenv());
     WarmupCommand.preloadFor(args);
     ALL.runAndExit(args);
-  }
-
-  /**
-   * Uses $HOME for a uid without a passwd entry, whose home is "?" in Java 17. Container runtimes
-   * set it to "/" if there is no home.
-   */
-  private static void defaultHomeDirectory() {
-    String home = System.getenv().getOrDefault("HOME", "");
-    if (System.getProperty("user.home").equals("?") && home.startsWith("/") && !home.equals("/")) {
-      System.setProperty("user.home", home);
-    }
   }
 
   /** Runs a command line, as {@link SubcommandRunner#run} does. */

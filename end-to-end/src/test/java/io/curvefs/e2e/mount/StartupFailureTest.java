@@ -60,4 +60,12 @@ class StartupFailureTest {
         .endsWith("mount.curvefs: the mount was not ready within 32 s: see " + log() + "\n");
     assertThat(log()).content().contains("Full thread dump", "AccessLog.open");
   }
+
+  @Test
+  void logs_become_private_but_links_and_pipes_are_left_alone() throws IOException {
+    Shell.bash(directory, "umask 022; touch log.1 target; mkfifo log.2; ln -s target log.3");
+    mount("CURVEFS_JAVA_FLAGS=-Xms1k -Xmx1k", "norestart");
+    assertThat(Shell.bash(directory, "stat -c %a log log.1 log.2 target").lines())
+        .containsExactly("600", "600", "644", "644");
+  }
 }

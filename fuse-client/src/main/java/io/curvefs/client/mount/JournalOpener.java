@@ -7,13 +7,16 @@ import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -38,6 +41,11 @@ final class JournalOpener {
   private final JournalRegistry registry;
   private final Runnable progress;
 
+  /** The options with the account's home directory; {@link #writeback} unless $HOME differs. */
+  private final WritebackOptions ofAccount;
+
+  private final JournalRegistry accountRegistry;
+
   /**
    * Creates the opener.
    *
@@ -49,6 +57,13 @@ final class JournalOpener {
     this.fileSystem = fileSystem;
     this.registry = new JournalRegistry(writeback.register(), fileSystem.getUuid(), mountPoint);
     this.progress = progress;
+    boolean usesOtherHome =
+        !HomeDirectory.current().equals(HomeDirectory.ofAccount())
+            && writeback.equals(options.writebackWithHome(HomeDirectory.current()));
+    this.ofAccount =
+        usesOtherHome ? options.writebackWithHome(HomeDirectory.ofAccount()) : writeback;
+    this.accountRegistry =
+        new JournalRegistry(ofAccount.register(), fileSystem.getUuid(), mountPoint);
   }
 
   /**
@@ -70,6 +85,13 @@ final class JournalOpener {
       registry.register(own);
     } catch (IOException e) {
       log.warn("a mount with other options will not find the journal {}: {}", own, e.toString());
+    }
+    if (!ofAccount.equals(writeback)) {
+      try {
+        accountRegistry.register(own);
+      } catch (IOException e) { // that home is often read-only on compute nodes
+        log.info("a mount with another $HOME will not find the journal {}: {}", own, e.toString());
+      }
     }
     return journal;
   }
@@ -124,12 +146,22 @@ final class JournalOpener {
   }
 
   private List<Path> registered() {
+    Set<Path> journals = new LinkedHashSet<>();
     try {
-      return registry.registered();
+      journals.addAll(registry.registered());
+      if (!ofAccount.equals(writeback)) {
+        journals.addAll(accountRegistry.registered());
+        // Like this mount's own journal, it may have been written at another mount point.
+        Path earlier = ofAccount.journalDirectory(fileSystem.getUuid());
+        if (!ofAccount.directory().equals(writeback.directory())
+            && callWithTimeout(earlier, () -> JournalSegmentDirectory.bytesIn(earlier)) > 0) {
+          journals.add(earlier);
+        }
+      }
     } catch (IOException e) {
       log.error("data left by earlier mounts may not be uploaded: {}", e.toString());
-      return List.of();
     }
+    return List.copyOf(journals);
   }
 
   private @Nullable Journal openLeftoverIn(Path elsewhere) {
@@ -152,6 +184,9 @@ final class JournalOpener {
       journal.close();
       if (callWithTimeout(elsewhere, () -> JournalSegmentDirectory.bytesIn(elsewhere)) == 0) {
         registry.unregister(elsewhere); // everything was uploaded, and no process can add more
+        if (Files.isWritable(ofAccount.register())) {
+          accountRegistry.unregister(elsewhere);
+        }
       }
     } catch (IOException e) {
       log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());

@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
+import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -41,8 +42,7 @@ public final class KnownClusters {
   public static KnownClusters ofThisUser() {
     return new KnownClusters(
         MountOptions.stateDirectory(
-                System.getProperty("user.name").equals("root"),
-                Path.of(System.getProperty("user.home")))
+                System.getProperty("user.name").equals("root"), HomeDirectory.current())
             .resolve("clusters"));
   }
 

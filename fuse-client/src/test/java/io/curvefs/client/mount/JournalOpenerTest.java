@@ -5,8 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.io.HomeDirectory;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Map;
+import java.util.Properties;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -53,5 +57,29 @@ class JournalOpenerTest {
     mount("a").close();
     new JournalRegistry(links(), FILE_SYSTEM.getUuid(), Path.of("/other")).register(directory("a"));
     assertThat(register().registered()).isEmpty();
+  }
+
+  @Test
+  void journals_are_also_registered_in_the_accounts_home_and_found_there() throws IOException {
+    mount("a").close();
+    Properties before = (Properties) System.getProperties().clone();
+    try {
+      Path scratch = home.resolve("scratch");
+      System.setProperty("user.home", home.toString());
+      HomeDirectory.select(Map.of("CURVEFS_USER_HOME", scratch.toString()));
+      MountOptions options = MountOptions.parse("writeback", false, scratch);
+      Journal journal = new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), () -> {}).open();
+      assertThat(journal).isNotNull();
+      journal.close();
+      // The earlier journal was opened, found empty and unregistered.
+      assertThat(register().registered())
+          .containsExactly(directory("scratch/.cache/curvefs/writeback"));
+      assertThat(HomeDirectory.locate("a")).isEqualTo(home.resolve("a"));
+      assertThat(HomeDirectory.locate("new")).isEqualTo(scratch.resolve("new"));
+      assertThat(TokenSource.Keyring.ofThisUser().directories())
+          .containsSubsequence(scratch.resolve(".config/curvefs"), home.resolve(".config/curvefs"));
+    } finally {
+      System.setProperties(before);
+    }
   }
 }

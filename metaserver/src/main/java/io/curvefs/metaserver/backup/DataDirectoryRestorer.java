@@ -81,7 +81,7 @@ public final class DataDirectoryRestorer {
     Path partial = root.resolve(PARTIAL);
     boolean done = false;
     try {
-      Files.createDirectory(partial);
+      Files.createDirectory(partial, LocalFiles.OWNER_ONLY_DIRECTORY);
       writeRows(backup, partial, progress);
       Properties properties = new Properties();
       properties.setProperty(FORMAT, Integer.toString(BackupFormat.versionFor(backup.header())));

@@ -18,7 +18,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Base64;
 import java.util.Collection;
 import java.util.HexFormat;
@@ -28,6 +27,7 @@ import java.util.Objects;
 import java.util.Properties;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.slf4j.Logger;
@@ -42,6 +42,11 @@ public final class DataDirectory implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
   private static final String IDENTITY = "identity.properties";
   private static final String GROUPS = "groups";
+
+  /** The names that a server or a restore creates in the directory. */
+  private static final Pattern OWN_ENTRY =
+      Pattern.compile(
+          "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|restored(\\.part|\\.done)?");
 
   /** Suffix of a group directory that is being deleted. */
   private static final String DELETING_SUFFIX = ".gone";
@@ -112,6 +117,7 @@ public final class DataDirectory implements AutoCloseable {
                 + root
                 + ": stop it, or use a different --data-dir");
       }
+      makeContentsPrivate(root);
       Properties identity = read(root);
       String id = config.id().toString();
       String peers = text(config.peers());
@@ -142,6 +148,7 @@ public final class DataDirectory implements AutoCloseable {
                     info(server, address, RaftNames.ofInitialServer(address).toString())));
       }
       applyChangedPeers(identity, config);
+      LocalFiles.createPrivateDirectory(root.resolve(GROUPS));
       finishDeletions(root);
       DataDirectory directory = new DataDirectory(root, lockFile, identity);
       directory.save();
@@ -149,6 +156,23 @@ public final class DataDirectory implements AutoCloseable {
     } catch (IOException e) {
       lockFile.close();
       throw e;
+    }
+  }
+
+  /**
+   * Closes the server's entries to other users. The directory itself keeps its mode, because it may
+   * belong to another user or have other contents.
+   */
+  private static void makeContentsPrivate(Path root) throws IOException {
+    for (Path entry : LocalFiles.list(root)) {
+      if (OWN_ENTRY.matcher(root.relativize(entry).toString()).matches()) {
+        LocalFiles.makePrivate(entry);
+      }
+    }
+    for (Path entry : LocalFiles.list(root.resolve(GROUPS))) {
+      if (Files.isSymbolicLink(entry)) { // to another disk
+        LocalFiles.makePrivate(entry);
+      }
     }
   }
 
@@ -290,8 +314,9 @@ public final class DataDirectory implements AutoCloseable {
   private void save() throws IOException {
     Path file = root.resolve(IDENTITY);
     Path next = root.resolve(IDENTITY + ".new");
-    try (Writer writer = Files.newBufferedWriter(next)) {
-      Files.setPosixFilePermissions(next, PosixFilePermissions.fromString("rw-------"));
+    Files.deleteIfExists(next);
+    try (Writer writer =
+        Files.newBufferedWriter(Files.createFile(next, LocalFiles.OWNER_ONLY_FILE))) {
       identity.store(writer, "Which server and cluster this directory belongs to");
     } catch (IOException e) {
       throw new IOException(

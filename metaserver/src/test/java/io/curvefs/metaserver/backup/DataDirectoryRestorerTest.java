@@ -16,7 +16,9 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -42,6 +44,8 @@ class DataDirectoryRestorerTest {
     Path data = root.resolve("data");
     DataDirectoryRestorer.write(
         new BackupReader(new ByteArrayInputStream(file.toByteArray()), "f"), data, read -> {});
+    assertThat(Files.getPosixFilePermissions(data.resolve("restored")))
+        .isEqualTo(PosixFilePermissions.fromString("rwx------"));
     HostPort first = new HostPort("one", 6701);
     HostPort second = new HostPort("two", 6701);
     HostPort third = new HostPort("three", 6701);

@@ -11,10 +11,14 @@ import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -101,5 +105,22 @@ class KnownServersTest {
     try (DataDirectory data = open(NEWEST)) {
       assertThat(whereSecondIs(servers(data))).isEqualTo(NEWEST);
     }
+  }
+
+  @Test
+  void every_start_closes_the_servers_entries_to_other_users() throws IOException {
+    for (String name : List.of("groups", "unused-groups-1", "restored", "unrelated")) {
+      Files.setPosixFilePermissions(
+          Files.createDirectory(directory.resolve(name)),
+          PosixFilePermissions.fromString("rwxr-xr-x"));
+    }
+    open(NEW).close();
+    List<Path> accessible = new ArrayList<>();
+    for (Path entry : LocalFiles.list(directory)) {
+      if (!PosixFilePermissions.toString(Files.getPosixFilePermissions(entry)).endsWith("------")) {
+        accessible.add(entry);
+      }
+    }
+    assertThat(accessible).containsExactly(directory.resolve("unrelated"));
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.runtime.auth;
 
+import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.InputStream;
@@ -10,6 +11,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermission;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -136,7 +138,11 @@ public interface TokenSource {
     public static Keyring ofThisUser() {
       String named = Objects.requireNonNullElse(System.getenv("XDG_CONFIG_HOME"), "");
       return new Keyring(
-          Stream.of(named, System.getProperty("user.home") + "/.config", "/etc")
+          Stream.of(
+                  named,
+                  HomeDirectory.current() + "/.config",
+                  HomeDirectory.ofAccount() + "/.config",
+                  "/etc")
               .filter(parent -> parent.startsWith("/"))
               .map(parent -> Path.of(parent, "curvefs"))
               .distinct()
@@ -185,7 +191,7 @@ public interface TokenSource {
       }
     }
 
-    /** Appends a token to a file. A new file is accessible only to its owner. */
+    /** Appends a token to a file. A new or world-readable file becomes private to its owner. */
     public static void append(Path file, AccessToken token, String comment) throws IOException {
       Files.createDirectories(file.toAbsolutePath().getParent());
       try (FileChannel out =
@@ -193,6 +199,9 @@ public interface TokenSource {
               file,
               Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND),
               LocalFiles.OWNER_ONLY_FILE)) {
+        if (Files.getPosixFilePermissions(file).contains(PosixFilePermission.OTHERS_READ)) {
+          LocalFiles.makePrivate(file);
+        }
         String lines =
             (out.size() == 0 ? "" : "\n")
                 + "# "

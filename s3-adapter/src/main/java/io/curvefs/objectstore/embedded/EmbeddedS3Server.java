@@ -2,10 +2,10 @@ package io.curvefs.objectstore.embedded;
 
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.gaul.s3proxy.S3Proxy;
@@ -105,12 +105,15 @@ public final class EmbeddedS3Server implements AutoCloseable {
   private static BlobStore open(EmbeddedS3Options options) throws IOException {
     Path directory = options.directory();
     try {
-      Files.createDirectories(directory);
+      if (LocalFiles.list(directory).isEmpty()) { // otherwise it may have other uses
+        LocalFiles.createPrivateDirectory(directory);
+      }
       BlobStore store = new FilesystemNio2BlobStore(directory.toString());
       for (String bucket : options.buckets()) {
         if (!store.containerExists(bucket)) {
           store.createContainer(bucket);
         }
+        LocalFiles.makePrivate(directory.resolve(bucket));
       }
       return store;
     } catch (IOException | UncheckedIOException e) {

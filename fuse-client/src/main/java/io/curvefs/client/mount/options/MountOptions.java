@@ -129,8 +129,7 @@ public record MountOptions(
     if (isOn(MountOptionCatalog.IMMUTABLE, given)) {
       addImmutableDefaults(given);
     }
-    Path cacheDefault = privileged ? Path.of("/var/cache/curvefs") : home.resolve(".cache/curvefs");
-    DiskCacheOptions diskCache = DiskCacheOptions.from(given, cacheDefault);
+    DiskCacheOptions diskCache = DiskCacheOptions.from(given, cacheDefault(privileged, home));
     MountOptions options =
         new MountOptions(
             diskCache,
@@ -178,6 +177,18 @@ public record MountOptions(
       }
     }
     return options;
+  }
+
+  private static Path cacheDefault(boolean privileged, Path home) {
+    return privileged ? Path.of("/var/cache/curvefs") : home.resolve(".cache/curvefs");
+  }
+
+  /**
+   * Returns the write-back options that a user other than root gets with another home directory.
+   */
+  public WritebackOptions writebackWithHome(Path home) {
+    Path cache = DiskCacheOptions.from(given, cacheDefault(false, home)).directories().get(0);
+    return WritebackOptions.from(given, cache, stateDirectory(false, home));
   }
 
   /** {@code rw} does not override these, because mount(8) passes it whenever it sees no ro. */
