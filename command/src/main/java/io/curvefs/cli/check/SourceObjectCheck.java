@@ -1,9 +1,10 @@
 package io.curvefs.cli.check;
 
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
-import io.curvefs.cli.inspect.SourceObjectRange;
-import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.client.inspect.SourceObjectRange;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.SourceBuckets;
@@ -161,7 +162,7 @@ final class SourceObjectCheck {
   }
 
   /** Visits each imported object once per file, and recomputes the totals. */
-  private void scan(String task, UncachedMetadataReader.ResultVisitor<Reference> visitor)
+  private void scan(String task, UncachedInodeReader.ResultVisitor<Reference> visitor)
       throws IOException {
     Map<Integer, ScannedFile> byPartition = new HashMap<>();
     objects = 0;
@@ -181,7 +182,7 @@ final class SourceObjectCheck {
   private void visit(
       ScannedChunk chunk,
       Map<Integer, ScannedFile> byPartition,
-      UncachedMetadataReader.ResultVisitor<Reference> visitor)
+      UncachedInodeReader.ResultVisitor<Reference> visitor)
       throws IOException {
     InodeId id = new InodeId(chunk.getInode());
     ScannedFile file = byPartition.get(id.partition());

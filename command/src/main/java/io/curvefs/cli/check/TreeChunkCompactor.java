@@ -2,9 +2,10 @@ package io.curvefs.cli.check;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
-import io.curvefs.cli.inspect.ParallelTreeLister;
-import io.curvefs.cli.inspect.TaskProgressListener;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.client.inspect.ParallelTreeLister;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.ErrorCode;
@@ -322,7 +323,7 @@ public final class TreeChunkCompactor {
       }
       delete(written);
       if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-        throw new IOException(UncachedMetadataReader.UPGRADE, e);
+        throw new IOException(UncachedInodeReader.UPGRADE, e);
       }
       return ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, expected.before);
     }

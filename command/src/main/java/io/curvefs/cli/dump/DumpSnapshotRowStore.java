@@ -1,7 +1,7 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -126,7 +126,7 @@ final class DumpSnapshotRowStore implements AutoCloseable {
     return cluster == null ? 0 : cluster.getSessionIdOffset();
   }
 
-  void forEach(byte[] prefix, UncachedMetadataReader.ResultVisitor<RowView.Row> visitor)
+  void forEach(byte[] prefix, UncachedInodeReader.ResultVisitor<RowView.Row> visitor)
       throws IOException {
     List<RowView.Row> page = store.scan(prefix, null, ROWS_PER_SCAN);
     while (!page.isEmpty()) {

@@ -6,6 +6,8 @@ import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.inspect.InodePathResolver;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
@@ -37,7 +39,7 @@ import picocli.CommandLine.Parameters;
     name = "info",
     description = {
       "Show where a file is stored, or which files use an object.",
-      "  curvefs info /mnt/data/a.bin     a path on a mount of this host",
+      "  curvefs info /mnt/data/a.bin     a path on a mount; needs no token",
       "  curvefs info NAME /a.bin         a path within a file system",
       "  curvefs info NAME 68719476737    an inode",
       "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key,"
@@ -80,6 +82,10 @@ public final class InfoCommand extends PathArgumentCommand {
           "file system name missing for this object: use 'curvefs info NAME " + first + "'");
     }
     MountedPath mounted = target == null ? detectMount(false) : null;
+    if (mounted != null && lacksToken(mounted.mount())) {
+      print(MountInodeQuery.run(mounted.mount(), mounted.path(), piecesMax));
+      return 0;
+    }
     try (AdminClient client = connect();
         ProgressLine bars = new ProgressLine()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, fileSystem());
@@ -97,16 +103,22 @@ public final class InfoCommand extends PathArgumentCommand {
         }
       } else {
         InodeReport report =
-            new InodeReport(reads, resolveWithPaths(reads, mounted, bars::showTask), piecesMax);
+            InodeReport.of(reads, resolveWithPaths(reads, mounted, bars::showTask), piecesMax);
         bars.clear();
-        if (json) {
-          JsonOutput.print(report.toJson());
-        } else {
-          report.print();
-        }
+        print(report);
       }
+    } catch (ErrorCodeException e) {
+      throw suggestPathForm(e, "info PATH");
     }
     return 0;
+  }
+
+  private void print(InodeReport report) {
+    if (json) {
+      JsonOutput.print(report.toJson());
+    } else {
+      report.print();
+    }
   }
 
   /**

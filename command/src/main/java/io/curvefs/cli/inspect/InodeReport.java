@@ -1,9 +1,9 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
+import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -11,14 +11,14 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.Routing;
+import io.curvefs.proto.InodeFacts;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.space.VolumeLayout;
@@ -39,10 +39,15 @@ import java.util.Map;
 final class InodeReport {
   private static final int VOLUME_SHIFT = 48;
 
-  private final Routing routing;
+  private FileSystem fileSystem;
   private final InodeWithPaths named;
   private final Inode inode;
   private final int group;
+  private final List<String> servers;
+
+  /** Whether the user may know the contents: the entries, or the location of the data. */
+  private final boolean isReadable;
+
   private final int piecesMax;
   private final List<ExtentLocation> pieces = new ArrayList<>();
   private long pieceCount;
@@ -61,19 +66,43 @@ final class InodeReport {
    */
   private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
 
-  /** Collects the report, which lists at most {@code piecesMax} extents. */
-  InodeReport(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
-      throws IOException {
-    this.named = named;
-    this.inode = named.inode();
-    this.group = reads.groupOf(new InodeId(inode.getId()));
-    this.routing = reads.reader().routing();
+  /** Begins a report that lists at most {@code piecesMax} extents. Its chunks are added later. */
+  InodeReport(InodeFacts first, List<String> paths, int piecesMax) {
+    this.inode = first.getInode();
+    this.named = new InodeWithPaths(inode, paths);
+    this.group = first.getGroup();
+    this.servers = first.getMetaserversList();
+    this.isReadable = first.getReadable();
+    this.fileSystem = first.getFileSystem();
     this.piecesMax = piecesMax;
-    reads.chunks(inode, this::add);
+  }
+
+  /** Collects a complete report from the metaservers. */
+  static InodeReport of(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
+      throws IOException {
+    int group = reads.groupOf(new InodeId(named.id()));
+    InodeFacts facts =
+        InodeFacts.newBuilder()
+            .setInode(named.inode())
+            .setReadable(true)
+            .setGroup(group)
+            .addAllMetaservers(reads.servers(group))
+            .setFileSystem(reads.fileSystem())
+            .build();
+    InodeReport report = new InodeReport(facts, named.paths(), piecesMax);
+    reads.chunks(named.inode(), report::add);
+    return report;
+  }
+
+  /** Adds a later result of the mount's job. */
+  void addChunks(InodeFacts more) {
+    fileSystem =
+        fileSystem.toBuilder().addAllSources(more.getFileSystem().getSourcesList()).build();
+    more.getChunksList().forEach(this::add);
   }
 
   private boolean isOnVolumes() {
-    return routing.getFileSystem().hasVolumeStorage();
+    return fileSystem.hasVolumeStorage();
   }
 
   private void add(IndexedChunk indexed) {
@@ -96,7 +125,7 @@ final class InodeReport {
               piece.objectOffset()));
     }
     for (FileObjectRange piece :
-        FileObjectRange.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
+        FileObjectRange.of(fileSystem.getUuid(), indexed.getIndex(), chunk)) {
       inObjects.add(
           new ExtentLocation(
               piece.offset(),
@@ -125,7 +154,7 @@ final class InodeReport {
   }
 
   private SourceObjectDescription describe(ImportedObject object) {
-    return SourceObjectDescription.of(routing.getFileSystem(), object);
+    return SourceObjectDescription.of(fileSystem, object);
   }
 
   private long importedBytes() {
@@ -142,15 +171,11 @@ final class InodeReport {
   }
 
   private String volume(long number) {
-    return routing.getFileSystem().getVolumeStorage().getVolumesList().stream()
+    return fileSystem.getVolumeStorage().getVolumesList().stream()
         .filter(volume -> volume.getNumber() == number)
         .map(volume -> VolumeUri.redacted(volume.getUri()))
         .findAny()
         .orElse("volume " + number);
-  }
-
-  private List<String> servers() {
-    return AdminClient.members(routing, group).stream().map(HostPort::toString).toList();
   }
 
   private String type() {
@@ -163,7 +188,7 @@ final class InodeReport {
 
   private String poolSet() {
     return inode.getPoolSet().isEmpty()
-        ? routing.getFileSystem().getVolumeStorage().getPoolSet()
+        ? fileSystem.getVolumeStorage().getPoolSet()
         : inode.getPoolSet();
   }
 
@@ -177,9 +202,9 @@ final class InodeReport {
   }
 
   JsonObject toJson() {
-    JsonObject described = new JsonObject().with("file_system", routing.getFileSystem().getName());
+    JsonObject described = new JsonObject().with("file_system", fileSystem.getName());
     described.putAll(named.toJson());
-    boolean isRegular = inode.getType() == FileType.REGULAR;
+    boolean isRegular = isReadable && inode.getType() == FileType.REGULAR;
     String place = isOnVolumes() ? "volume" : "object";
     return described
         .with("type", type())
@@ -192,13 +217,14 @@ final class InodeReport {
         .with("accessed", time(inode.getAtime()))
         .with("modified", time(inode.getMtime()))
         .with("changed", time(inode.getCtime()))
-        .withIf(inode.getType() == FileType.DIRECTORY, "entries", inode.getEntries())
+        .withIf(isReadable && inode.getType() == FileType.DIRECTORY, "entries", inode.getEntries())
         .withIf(inode.getType() == FileType.SYMLINK, "target", target())
         .with("partition", new InodeId(inode.getId()).partition())
         .with("raft_group", group)
-        .with("metaservers", servers())
+        .with("metaservers", servers)
         .withIf(isOnVolumes(), "pool_set", poolSet())
-        .withIf(!isOnVolumes(), "bucket", FileSystemStatusReport.bucket(routing.getFileSystem()))
+        .withIf(!isReadable, "readable", false)
+        .withIf(isReadable && !isOnVolumes(), "bucket", FileSystemStatusReport.bucket(fileSystem))
         .withIf(isRegular && !isOnVolumes(), "objects", objects)
         .withIf(isRegular && !isOnVolumes(), "stored_bytes", storedBytes)
         .withIf(isRegular && !isOnVolumes(), "shared", shared)
@@ -229,7 +255,7 @@ final class InodeReport {
 
   void print() {
     printLine("path", named);
-    printLine("inode", "%d of '%s'".formatted(inode.getId(), routing.getFileSystem().getName()));
+    printLine("inode", "%d of '%s'".formatted(inode.getId(), fileSystem.getName()));
     printLine(
         "type",
         type().replace('_', ' ')
@@ -237,7 +263,9 @@ final class InodeReport {
                 ? " to " + TerminalEscaper.escape(target())
                 : ""));
     if (inode.getType() == FileType.DIRECTORY) {
-      printLine("entries", inode.getEntries());
+      printLine(
+          "entries",
+          isReadable ? inode.getEntries() : "not shown: no permission to list the directory");
     } else {
       printLine(
           "size",
@@ -260,10 +288,11 @@ final class InodeReport {
     printLine(
         "metadata",
         "partition %d, raft group %d, on %s"
-            .formatted(
-                new InodeId(inode.getId()).partition(), group, String.join(", ", servers())));
+            .formatted(new InodeId(inode.getId()).partition(), group, String.join(", ", servers)));
     if (isOnVolumes()) {
       printLine("pool set", poolSet());
+    } else if (inode.getType() == FileType.REGULAR && !isReadable) {
+      printLine("extents", "not shown: no permission to read the file");
     } else if (inode.getType() == FileType.REGULAR) {
       printLine(
           "objects",
@@ -271,7 +300,7 @@ final class InodeReport {
               .formatted(
                   objects,
                   ByteSize.text((double) storedBytes),
-                  FileSystemStatusReport.bucket(routing.getFileSystem()),
+                  FileSystemStatusReport.bucket(fileSystem),
                   shared ? "; clones may share them" : ""));
     }
     importedBytes.forEach(

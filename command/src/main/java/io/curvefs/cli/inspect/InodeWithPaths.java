@@ -1,6 +1,8 @@
 package io.curvefs.cli.inspect;
 
 import io.curvefs.cli.support.JsonObject;
+import io.curvefs.client.inspect.InodePathResolver;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.Inode;
 import java.io.IOException;

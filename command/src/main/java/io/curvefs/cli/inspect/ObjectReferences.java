@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectListPage;

@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.objectstore.ObjectStoreException;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -50,9 +51,9 @@ public final class ObjectStoreCallPool implements AutoCloseable {
    */
   public final class OrderedPipeline<T> {
     private final Deque<Future<T>> inFlight = new ArrayDeque<>();
-    private final UncachedMetadataReader.ResultVisitor<T> consumer;
+    private final UncachedInodeReader.ResultVisitor<T> consumer;
 
-    public OrderedPipeline(UncachedMetadataReader.ResultVisitor<T> consumer) {
+    public OrderedPipeline(UncachedInodeReader.ResultVisitor<T> consumer) {
       this.consumer = consumer;
     }
 

@@ -2,6 +2,7 @@ package io.curvefs.cli.inspect;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;

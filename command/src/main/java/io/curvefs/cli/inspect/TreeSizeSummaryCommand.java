@@ -1,12 +1,23 @@
 package io.curvefs.cli.inspect;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.text.ByteSize;
+import io.curvefs.cli.tree.JobResults;
+import io.curvefs.client.inspect.UsageScan;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.SummarizeTree;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.UsageRecord;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -14,17 +25,20 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Shows the size of a directory tree by subdirectory. */
+/** Shows the size of a directory tree by subdirectory or by user. */
 @Command(
     name = "summary",
     description = {
-      "Show the size and file count of a tree by subdirectory, largest first.",
-      "Queries the metaservers, so no mount is needed. A file with several hard links"
-          + " counts once; the trash is not counted."
+      "Show the size and file count of a tree by subdirectory or user, largest first.",
+      "With a token, queries the metaservers, so no mount is needed. Without one, counts what you"
+          + " may list in a mount, and exits with status 1 if a directory is unreadable.",
+      "A file with several hard links counts once; the trash is not counted."
     })
 public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   private static final int DEPTH_MAX = 100;
   private static final int TOP_DEFAULT = 20;
+  private static final int UNREADABLE_PATHS_MAX = 10_000;
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Parameters(
       index = "1",
@@ -43,90 +57,115 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   @Option(
       names = "--top",
       paramLabel = "N",
-      description = "Subdirectories to show per directory. Default: 20; all with --json")
+      description = "Users, or subdirectories per directory, to show. Default: 20; all with --json")
   private @Nullable Integer top;
 
-  private boolean showsImported;
+  @Option(
+      names = "--by",
+      paramLabel = "directory|user",
+      defaultValue = "directory",
+      description = "Divide the tree by subdirectory or by owner. Default: ${DEFAULT-VALUE}")
+  private String by;
+
+  private final TreeUsage total = new TreeUsage("");
+  private long unreadable;
+
+  /** The first of the unreadable directories. */
+  private final List<String> unreadablePaths = new ArrayList<>();
 
   @Override
   public Integer call() throws IOException {
     if (depth < 0 || depth > DEPTH_MAX) {
       throw new IllegalArgumentException("option --depth=" + depth + " must be 0 to " + DEPTH_MAX);
     }
+    if (!isByUser() && !by.equals("directory")) {
+      throw new IllegalArgumentException("option --by=" + by + " must be directory or user");
+    }
+    if (isByUser() && depth > 1) {
+      throw new IllegalArgumentException(
+          "option --by user shows no subdirectories: omit --depth, or give a subdirectory as PATH");
+    }
     int shownMax = top != null ? top : json ? Integer.MAX_VALUE : TOP_DEFAULT;
     if (shownMax < 1) {
       throw new IllegalArgumentException("option --top=" + top + " must be 1 or more");
     }
-    if (path == null) {
-      detectMount(true);
+    MountedPath mounted = path == null ? detectMount(true) : null;
+    try (ProgressLine bars = new ProgressLine()) {
+      if (mounted != null && lacksToken(mounted.mount())) {
+        scanInMount(mounted.path(), bars);
+      } else {
+        scanWithToken(bars);
+      }
     }
-    TreeUsage sums;
-    try (AdminClient client = connect();
-        ProgressLine bars = new ProgressLine()) {
-      UncachedMetadataReader reads =
-          new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
-      sums = TreeUsage.of(reads, find(reads, path), depth, bars::showTask);
-      showsImported = sums.importedBytes() > 0;
-    }
+    UsageReport report = new UsageReport(total, displayPath(path), shownMax);
     if (json) {
       JsonObject described = new JsonObject().with("file_system", fileSystem());
-      described.putAll(toJson(sums, displayPath(path), shownMax));
-      JsonOutput.print(described);
+      described.putAll(isByUser() ? report.usersToJson() : report.directoriesToJson());
+      JsonOutput.print(
+          described
+              .with("unreadable_directories", unreadable)
+              .with("unreadable_paths", unreadablePaths));
     } else {
-      TextTable table =
-          showsImported
-              ? new TextTable("SIZE", "ALLOCATED", "IMPORTED", "FILES", "DIRECTORIES", "PATH")
-              : new TextTable("SIZE", "ALLOCATED", "FILES", "DIRECTORIES", "PATH");
-      addRows(table, sums, displayPath(path), shownMax);
-      System.out.print(table);
+      System.out.print(isByUser() ? report.usersTable() : report.directoriesTable());
     }
-    return 0;
+    return unreadable == 0 ? 0 : 1;
   }
 
-  private static String below(String directory, String name) {
-    return directory.endsWith("/") ? directory + name : directory + "/" + name;
+  private boolean isByUser() {
+    return by.equals("user");
   }
 
-  private static JsonObject toJson(TreeUsage sums, String path, int shownMax) {
-    return new JsonObject()
-        .with("path", path)
-        .with("size_bytes", sums.bytes())
-        .with("allocated_bytes", sums.allocatedBytes())
-        .with("imported_bytes", sums.importedBytes())
-        .with("files", sums.files())
-        .with("directories", sums.directories())
-        .with(
-            "subdirectories",
-            sums.subdirectories().stream()
-                .limit(shownMax)
-                .map(each -> toJson(each, below(path, each.name()), shownMax))
-                .toList());
-  }
-
-  private void addRows(TextTable table, TreeUsage sums, String path, int shownMax) {
-    addRow(table, List.of(sums), path);
-    List<TreeUsage> all = sums.subdirectories();
-    all.stream()
-        .limit(shownMax)
-        .forEach(each -> addRows(table, each, below(path, each.name()), shownMax));
-    if (all.size() > shownMax) {
-      addRow(
-          table,
-          all.subList(shownMax, all.size()),
-          "(%d more in %s)".formatted(all.size() - shownMax, path));
+  private void add(UsageRecord record) {
+    if (isByUser()) {
+      total.addByUser(record);
+    } else {
+      total.addByDirectory(record, depth);
     }
   }
 
-  private void addRow(TextTable table, List<TreeUsage> some, String path) {
-    List<Object> cells = new ArrayList<>();
-    cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::bytes).sum()));
-    cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::allocatedBytes).sum()));
-    if (showsImported) {
-      cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::importedBytes).sum()));
+  private void scanWithToken(ProgressLine bars) throws IOException {
+    try (AdminClient client = connect()) {
+      UncachedMetadataReader reads =
+          new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
+      new UsageScan(reads, JobCaller.ROOT, this::add).run(find(reads, path), bars::showTask);
+    } catch (ErrorCodeException e) {
+      throw suggestPathForm(e, "summary PATH");
     }
-    cells.add(some.stream().mapToLong(TreeUsage::files).sum());
-    cells.add(some.stream().mapToLong(TreeUsage::directories).sum());
-    cells.add(path);
-    table.row(cells.toArray());
+  }
+
+  /** Leaves out the directories that other mounts cover, which the job cannot know. */
+  private void scanInMount(Path tree, ProgressLine bars) throws IOException {
+    List<ByteString> covered =
+        MountTable.below(tree).stream()
+            .map(point -> ByteString.copyFrom(FileNameCodec.bytes(point)).concat(SLASH))
+            .toList();
+    TreeRequest request =
+        TreeRequest.newBuilder()
+            .setThreads(1)
+            .setSummarize(SummarizeTree.getDefaultInstance())
+            .build();
+    new JobResults<>(
+            UsageRecord.parser(),
+            record -> {
+              if (covered.stream().noneMatch(record.getPath().concat(SLASH)::startsWith)) {
+                add(record);
+                if (record.getUnreadable()) {
+                  bars.clear();
+                  reportUnreadable(FileNameCodec.of(record.getPath()));
+                }
+              }
+            },
+            counts -> bars.showTask("listing names", total.files() + total.directories(), 0))
+        .await(TreeJobHandle.start(tree, request), tree);
+  }
+
+  private void reportUnreadable(String relative) {
+    String shown =
+        relative.isEmpty() ? displayPath(path) : UsageReport.below(displayPath(path), relative);
+    if (unreadable++ < UNREADABLE_PATHS_MAX) {
+      unreadablePaths.add(shown);
+    }
+    System.err.println(
+        "curvefs: cannot read directory " + TerminalEscaper.escape(shown) + ": permission denied");
   }
 }

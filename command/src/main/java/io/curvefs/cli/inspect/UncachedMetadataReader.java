@@ -1,10 +1,8 @@
 package io.curvefs.cli.inspect;
 
-import com.google.protobuf.ByteString;
-import io.curvefs.cli.quota.AbstractQuotaCommand;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.InlineBlockDrain;
 import io.curvefs.client.meta.RpcFutures;
-import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -13,126 +11,38 @@ import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.FileChunks;
-import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.FileType;
-import io.curvefs.proto.GetChunks;
-import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInlineBlock;
-import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.GetShared;
-import io.curvefs.proto.GetUsage;
-import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.Lookup;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.ScanChunks;
-import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Slice;
-import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.Collection;
-import java.util.Deque;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.function.Function;
 
-/** Reads current inodes, directory entries and chunks, without caching. Thread-safe. */
-public final class UncachedMetadataReader {
-  /** The error text for a request that the metaservers do not support. */
-  public static final String UPGRADE = AbstractQuotaCommand.UPGRADE;
-
-  private static final int INODES_PER_REQUEST = 1000;
-  private static final int CHUNKS_PER_REQUEST = 64;
+/** Adds the queries that only commands with a token make: sources, sharing and inline blocks. */
+public final class UncachedMetadataReader extends UncachedInodeReader {
   private static final int SLICES_PER_REQUEST = 5000;
-
-  /** The number of groups with a page request in flight. */
-  private static final int GROUPS_AT_ONCE = 8;
 
   private final FileSystemMetadataClient reader;
 
   public UncachedMetadataReader(FileSystemMetadataClient reader) {
+    super(reader);
     this.reader = reader;
   }
 
-  @FunctionalInterface
-  public interface ResultVisitor<T> {
-    void visit(T each) throws IOException;
-  }
-
+  @Override
   public FileSystemMetadataClient reader() {
     return reader;
-  }
-
-  public FileSystem fileSystem() {
-    return reader.routing().getFileSystem();
   }
 
   /** Opens the file system's import sources. The caller must close them. */
   public SourceBuckets openSources() {
     return new SourceBuckets(
         this::fileSystem, S3ConnectionLimits.DEFAULTS, new ObjectStoreMetrics());
-  }
-
-  /** Returns the data groups of the file system. */
-  public List<Integer> groups() {
-    return fileSystem().getPartitionGroupsList().stream().distinct().sorted().toList();
-  }
-
-  /**
-   * Returns the Raft group that stores an inode.
-   *
-   * @throws ErrorCodeException ENOENT if no inode can have that number
-   */
-  public int groupOf(InodeId inode) throws IOException {
-    if (inode.partition() >= fileSystem().getPartitionGroupsCount()
-        && inode.partition() >= reader.latestRouting().getFileSystem().getPartitionGroupsCount()) {
-      throw new ErrorCodeException(ErrorCode.ENOENT);
-    }
-    return fileSystem().getPartitionGroups(inode.partition());
-  }
-
-  /**
-   * Waits for a response.
-   *
-   * @throws ErrorCodeException if the request was rejected
-   */
-  static ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
-    try {
-      return answer.join();
-    } catch (CompletionException e) {
-      if (!(e.getCause() instanceof ErrorCodeException refused)) {
-        throw e;
-      }
-      throw refused.errorCode() == ErrorCode.BAD_REQUEST
-          ? new IOException(UPGRADE, refused)
-          : refused;
-    }
-  }
-
-  private ReadReply read(InodeId where, ReadRequest.Builder request) throws IOException {
-    return await(reader.read(groupOf(where), request));
-  }
-
-  /** Sends a request to all groups, and returns the responses by group. */
-  public Map<Integer, ReadReply> readAll(ReadRequest.Builder request) throws IOException {
-    Map<Integer, CompletableFuture<ReadReply>> inFlight = new TreeMap<>();
-    groups().forEach(group -> inFlight.put(group, reader.read(group, request.clone())));
-    Map<Integer, ReadReply> answers = new TreeMap<>();
-    for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : inFlight.entrySet()) {
-      answers.put(each.getKey(), await(each.getValue()));
-    }
-    return answers;
   }
 
   /**
@@ -153,134 +63,6 @@ public final class UncachedMetadataReader {
       }
     }
     return false;
-  }
-
-  /** Returns the number of inodes in the file system. */
-  public long count() throws IOException {
-    return readAll(ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()))
-        .values()
-        .stream()
-        .mapToLong(ReadReply::getUsedInodes)
-        .sum();
-  }
-
-  private record PendingPage(int group, CompletableFuture<ReadReply> page) {}
-
-  /**
-   * Visits all pages of a scan, in order within each group.
-   *
-   * @param request builds the request for the page after a cursor
-   */
-  public void scan(
-      List<Integer> groups,
-      Function<ByteString, ReadRequest.Builder> request,
-      ResultVisitor<ReadReply> visitor)
-      throws IOException {
-    Deque<Integer> waiting = new ArrayDeque<>(groups);
-    Deque<PendingPage> inFlight = new ArrayDeque<>();
-    while (!waiting.isEmpty() || !inFlight.isEmpty()) {
-      while (!waiting.isEmpty() && inFlight.size() < GROUPS_AT_ONCE) {
-        int group = waiting.remove();
-        inFlight.add(new PendingPage(group, reader.read(group, request.apply(ByteString.EMPTY))));
-      }
-      PendingPage first = inFlight.remove();
-      ReadReply page = await(first.page);
-      if (!page.getScanAfter().isEmpty()) {
-        inFlight.add(
-            new PendingPage(
-                first.group, reader.read(first.group, request.apply(page.getScanAfter()))));
-      }
-      visitor.visit(page);
-    }
-  }
-
-  /** Visits all chunks, or all garbage, of all groups. */
-  public void scan(ScanChunks.Builder scan, ResultVisitor<ReadReply> visitor) throws IOException {
-    scan(
-        groups(),
-        after -> ReadRequest.newBuilder().setScanChunks(scan.clone().setAfter(after)),
-        visitor);
-  }
-
-  /** Like {@link #scan(ScanChunks.Builder, ResultVisitor)}, and reports the rows read. */
-  public void scan(
-      ScanChunks.Builder scan, TaskProgressListener progress, ResultVisitor<ReadReply> visitor)
-      throws IOException {
-    long total = count();
-    long[] seen = {0};
-    scan(
-        scan,
-        page -> {
-          visitor.visit(page);
-          seen[0] += page.getRowsScanned();
-          progress.show("reading metadata", seen[0], total);
-        });
-  }
-
-  /**
-   * Reads an inode.
-   *
-   * @throws ErrorCodeException ENOENT if it does not exist
-   */
-  public Inode inode(InodeId id) throws IOException {
-    List<Inode> found = inodes(List.of(id.value()));
-    if (found.isEmpty()) {
-      throw new ErrorCodeException(ErrorCode.ENOENT);
-    }
-    return found.get(0);
-  }
-
-  /** Returns the given inodes that exist, in any order. */
-  public List<Inode> inodes(Collection<Long> ids) throws IOException {
-    List<Inode> found = new ArrayList<>();
-    for (Map.Entry<Integer, List<Long>> group : byGroup(ids).entrySet()) {
-      List<Long> all = group.getValue();
-      for (int at = 0; at < all.size(); at += INODES_PER_REQUEST) {
-        GetInodes.Builder get =
-            GetInodes.newBuilder()
-                .addAllIds(all.subList(at, Math.min(all.size(), at + INODES_PER_REQUEST)));
-        found.addAll(
-            await(reader.read(group.getKey(), ReadRequest.newBuilder().setGetInodes(get)))
-                .getInodesList());
-      }
-    }
-    return found;
-  }
-
-  private Map<Integer, List<Long>> byGroup(Collection<Long> ids) throws IOException {
-    Map<Integer, List<Long>> byGroup = new TreeMap<>();
-    for (long id : ids) {
-      byGroup.computeIfAbsent(groupOf(new InodeId(id)), group -> new ArrayList<>()).add(id);
-    }
-    return byGroup;
-  }
-
-  /**
-   * Resolves a path from the root, without following symbolic links.
-   *
-   * @throws ErrorCodeException ENOENT, ENOTDIR or ESTALE
-   */
-  public Inode find(ByteString path) throws IOException {
-    InodeId at = InodeId.ROOT;
-    for (ByteString name : FileNameCodec.names(path)) {
-      Lookup.Builder lookup = Lookup.newBuilder().setParent(at.value()).setName(name);
-      at = new InodeId(read(at, ReadRequest.newBuilder().setLookup(lookup)).getDentry().getChild());
-    }
-    return inode(at);
-  }
-
-  /** Returns the chunks in a range, without holes; empty if the file no longer exists. */
-  public List<IndexedChunk> chunks(InodeId file, int first, int count) throws IOException {
-    GetChunks.Builder get =
-        GetChunks.newBuilder().setInode(file.value()).setFirst(first).setCount(count);
-    try {
-      return read(file, ReadRequest.newBuilder().setGetChunks(get)).getChunksList();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOENT) {
-        throw e;
-      }
-      return List.of();
-    }
   }
 
   /** Returns a file's block if it is still inline. Otherwise it is uploaded or unreferenced. */
@@ -319,61 +101,5 @@ public final class UncachedMetadataReader {
 
   private void awaitUploads(int group, List<Long> inodes) throws IOException {
     new InlineBlockDrain(request -> RpcFutures.await(reader.read(group, request)), inodes).await();
-  }
-
-  /** Visits a file's chunks in order, skipping holes. */
-  public void chunks(Inode file, ResultVisitor<IndexedChunk> visitor) throws IOException {
-    if (file.getType() == FileType.REGULAR) {
-      scan(
-          List.of(groupOf(new InodeId(file.getId()))),
-          after ->
-              ReadRequest.newBuilder()
-                  .setScanChunks(ScanChunks.newBuilder().setInode(file.getId()).setAfter(after)),
-          page -> {
-            for (ScannedChunk each : page.getScannedList()) {
-              if (each.getHolder() != ScannedChunk.Holder.NOBODY) {
-                visitor.visit(
-                    IndexedChunk.newBuilder()
-                        .setIndex(each.getIndex())
-                        .setChunk(each.getChunk())
-                        .build());
-              }
-            }
-          });
-    }
-  }
-
-  @FunctionalInterface
-  public interface ChunkVisitor {
-    void visit(InodeId file, IndexedChunk chunk) throws IOException;
-  }
-
-  /** Visits the chunks of many files. Small files are batched, up to 1000 per request. */
-  public void chunks(List<Inode> files, ChunkVisitor visitor) throws IOException {
-    List<Long> together = new ArrayList<>();
-    for (Inode file : files) {
-      if (ChunkLayout.chunkCount(file.getLength()) > CHUNKS_PER_REQUEST) {
-        chunks(file, chunk -> visitor.visit(new InodeId(file.getId()), chunk));
-      } else {
-        together.add(file.getId());
-      }
-    }
-    for (Map.Entry<Integer, List<Long>> group : byGroup(together).entrySet()) {
-      List<Long> left = group.getValue();
-      while (!left.isEmpty()) {
-        GetFiles.Builder get =
-            GetFiles.newBuilder()
-                .addAllIds(left.subList(0, Math.min(left.size(), INODES_PER_REQUEST)))
-                .setChunks(CHUNKS_PER_REQUEST);
-        ReadReply reply =
-            await(reader.read(group.getKey(), ReadRequest.newBuilder().setGetFiles(get)));
-        for (FileChunks file : reply.getFilesList()) {
-          for (IndexedChunk chunk : file.getChunksList()) {
-            visitor.visit(new InodeId(file.getInode().getId()), chunk);
-          }
-        }
-        left = left.subList(Math.max(1, reply.getIdsLookedAt()), left.size());
-      }
-    }
   }
 }

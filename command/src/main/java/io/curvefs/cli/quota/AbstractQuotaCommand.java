@@ -7,6 +7,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -26,9 +27,7 @@ import org.jspecify.annotations.Nullable;
 /** A subcommand of {@code curvefs quota}. */
 public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
   /** The error text for metaservers that support neither quotas nor clones. */
-  public static final String UPGRADE =
-      "some metaservers run an older version: upgrade all of them, one at a time, and"
-          + " try again";
+  public static final String UPGRADE = UncachedInodeReader.UPGRADE;
 
   MetaClient open(String subcommand) throws IOException {
     MetaClient meta = connect(name, "curvefs quota " + subcommand);

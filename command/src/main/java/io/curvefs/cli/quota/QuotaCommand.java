@@ -33,7 +33,7 @@ import picocli.CommandLine.Parameters;
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       QuotaCommand.SetQuotaCommand.class,
-      QuotaCommand.GetQuotaCommand.class,
+      GetQuotaCommand.class,
       QuotaCommand.ListQuotasCommand.class,
       QuotaCommand.RemoveQuotaCommand.class,
       QuotaCheckCommand.class
@@ -47,7 +47,7 @@ public final class QuotaCommand {
         || (quota.getInodesMax() != 0 && use.getInodes() > quota.getInodesMax());
   }
 
-  private static void print(Map<String, QuotaUse> uses, boolean isCounting) {
+  static void print(Map<String, QuotaUse> uses, boolean isCounting) {
     TextTable table = new TextTable("PATH", "BYTES", "LIMIT", "INODES", "LIMIT", "");
     uses.forEach(
         (path, use) -> {
@@ -66,7 +66,7 @@ public final class QuotaCommand {
     }
   }
 
-  private static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
+  static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
     return new JsonObject()
         .with("path", path)
         .with("inode", use.getDirectory())
@@ -134,35 +134,6 @@ public final class QuotaCommand {
           System.out.println(
               TerminalEscaper.escape(displayPath(path))
                   + " is already over its quota: existing files are kept, but it cannot grow");
-        }
-      }
-      return 0;
-    }
-  }
-
-  @Command(name = "get", description = "Show a directory's quota and usage.")
-  static final class GetQuotaCommand extends AbstractQuotaCommand {
-    @Parameters(
-        index = "1",
-        arity = "0..1",
-        paramLabel = "PATH",
-        defaultValue = "/",
-        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
-    private String path;
-
-    @Option(names = "--json", description = "Print JSON.")
-    private boolean json;
-
-    @Override
-    public Integer call() throws IOException {
-      try (MetaClient meta = open("get")) {
-        InodeId directory = directory(meta, path);
-        QuotaUsageReport counted = fetchUsage(meta);
-        QuotaUse use = requireQuota(counted.uses().get(directory), path);
-        if (json) {
-          JsonOutput.print(toJson(displayPath(path), use, counted.isRecounting()));
-        } else {
-          print(Map.of(displayPath(path), use), counted.isRecounting());
         }
       }
       return 0;

@@ -74,15 +74,7 @@ public final class AdminClient implements AutoCloseable {
 
   /** Returns the addresses of the servers that have a replica of a group. */
   public static List<HostPort> members(Routing known, int group) {
-    List<Integer> ids =
-        known.getGroupsList().stream()
-            .filter(info -> info.getId() == group)
-            .flatMap(info -> info.getServersList().stream())
-            .toList();
-    return known.getServersList().stream()
-        .filter(server -> ids.contains(server.getId()))
-        .map(LeaderClient::address)
-        .toList();
+    return LeaderClient.members(known, group);
   }
 
   /**

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.check.LeakedObjectSweep;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Path;

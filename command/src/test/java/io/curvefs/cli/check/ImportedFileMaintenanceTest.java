@@ -3,7 +3,7 @@ package io.curvefs.cli.check;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;

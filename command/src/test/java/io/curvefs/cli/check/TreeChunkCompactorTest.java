@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cli.check.TreeChunkCompactor.ChunkOutcome;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;

@@ -3,15 +3,34 @@ package io.curvefs.cli.inspect;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Parser;
+import io.curvefs.cli.tree.JobResults;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.testing.LocalVolumeMount;
+import io.curvefs.client.tree.InodeInfoJob;
+import io.curvefs.client.tree.QuotaLookupJob;
+import io.curvefs.client.tree.SummaryJob;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.InodeFacts;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaLimits;
+import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.proto.UsageRecord;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.URI;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -115,6 +134,168 @@ class InfoAndSummaryTest extends InspectionFixture {
         .doesNotContain("/small");
     assertThat(curvefs("summary", fileSystem, "/top", "--json").json().get("size_bytes").asInt())
         .isEqualTo(7);
+  }
+
+  private InodeId make(int uid, InodeId parent, String name, FileType type, int mode)
+      throws IOException {
+    return vfs.entries()
+        .make(new CallerIdentity(uid, 1000), parent, name(name), type, mode, 0)
+        .id();
+  }
+
+  private static JobCaller user(int uid, Integer... groups) {
+    return new JobCaller(uid, uid, Set.of(groups), 0, true);
+  }
+
+  private static <T> List<T> results(TreeJob job, JobCaller caller, InodeId start, Parser<T> parser)
+      throws IOException {
+    TreeJobContext context = new TreeJobContext(caller, start, 1);
+    context.run(job);
+    List<T> results = new ArrayList<>();
+    JobResults<T> listener = new JobResults<>(parser, results::add, counts -> {});
+    TreeStatus status;
+    do {
+      status = context.status();
+      status.getSkippedList().forEach(listener::skipped);
+    } while (!status.getDone());
+    return results;
+  }
+
+  @Test
+  void a_summary_in_the_mount_counts_what_du_could() throws IOException {
+    write(directory(root, "open"), "file", random(1, 1));
+    write(
+        directory(make(1000, root, "team", FileType.DIRECTORY, 0750), "secret"),
+        "f",
+        random(1, 10));
+    write(make(1000, root, "names-only", FileType.DIRECTORY, 0744), "file", random(1, 100));
+    write(make(1000, root, "search-only", FileType.DIRECTORY, 0711), "file", random(1, 1000));
+    make(1000, root, "empty", FileType.DIRECTORY, 0744);
+    TreeJob job = new SummaryJob(mount.meta);
+
+    List<UsageRecord> stranger = results(job, user(7), root, UsageRecord.parser());
+    assertThat(stranger.stream().mapToLong(UsageRecord::getBytes).sum()).isEqualTo(1);
+    assertThat(stranger.stream().filter(UsageRecord::getUnreadable))
+        .extracting(record -> record.getPath().toStringUtf8())
+        .containsExactlyInAnyOrder("team", "names-only", "search-only");
+    assertThat(stranger.toString()).doesNotContain("secret");
+    List<UsageRecord> member = results(job, user(7, 1000), root, UsageRecord.parser());
+    assertThat(member.stream().mapToLong(UsageRecord::getBytes).sum()).isEqualTo(11);
+    List<UsageRecord> owner = results(job, user(1000), root, UsageRecord.parser());
+    assertThat(owner.stream().mapToLong(UsageRecord::getBytes).sum()).isEqualTo(1111);
+    assertThat(owner).noneMatch(UsageRecord::getUnreadable);
+  }
+
+  @Test
+  void a_summary_by_user_adds_up_each_owner() throws IOException {
+    InodeId home = make(0, root, "home", FileType.DIRECTORY, 0777);
+    overwrite(make(0, home, "small", FileType.REGULAR, 0644), 0, random(1, 5));
+    InodeId large = make(-2, home, "large", FileType.REGULAR, 0600);
+    overwrite(large, 0, random(1, 50));
+    mount.namespace.mutator().link(large, root, name("link"));
+
+    JsonNode all = curvefs("summary", fileSystem, "--by", "user", "--json").json();
+    assertThat(all.get("size_bytes").asInt()).isEqualTo(55);
+    assertThat(all.get("users").valueStream())
+        .extracting(
+            sums -> sums.get("uid").asLong(),
+            sums -> sums.get("user").asString(),
+            sums -> sums.get("size_bytes").asInt(),
+            sums -> sums.get("files").asInt(),
+            sums -> sums.get("directories").asInt())
+        .containsExactly(tuple(4294967294L, "4294967294", 50, 1, 0), tuple(0L, "root", 5, 1, 1));
+    assertThat(curvefs("summary", fileSystem, "--by", "user", "--top", 1).out())
+        .contains("4294967294", "(1 more)", "(total)")
+        .doesNotContain("root");
+    assertThat(curvefs("summary", fileSystem, "--by", "size").err()).contains("directory or user");
+  }
+
+  private List<String> links(JobCaller caller, InodeId file, InodeId top, InodeId parent)
+      throws IOException {
+    TreeJob job = new InodeInfoJob(mount.meta, new InodeInfoJob.LinkScope(top, parent));
+    return results(job, caller, file, InodeFacts.parser()).get(0).getLinksList().stream()
+        .map(ByteString::toStringUtf8)
+        .toList();
+  }
+
+  @Test
+  void info_in_the_mount_shows_only_links_that_the_caller_could_find() throws IOException {
+    InodeId homes = make(1000, root, "homes", FileType.DIRECTORY, 0711);
+    InodeId mine = directory(homes, "mine");
+    InodeId file = write(mine, "file", new byte[0]);
+    String longName = "x".repeat(255); // four of them need more than one piece
+    InodeId deep = mine;
+    for (int level = 0; level < 4; level++) {
+      deep = directory(deep, longName);
+    }
+    String far = (longName + "/").repeat(4) + "far";
+    mount.namespace.mutator().link(file, deep, name("far"));
+    mount.namespace.mutator().link(file, root, name("top"));
+    mount.namespace.mutator().link(file, directory(homes, "unlisted"), name("link"));
+    InodeId team = make(1000, root, "team", FileType.DIRECTORY, 0750);
+    mount.namespace.mutator().link(file, directory(team, "open"), name("link"));
+
+    assertThat(links(user(7), file, root, mine))
+        .containsExactlyInAnyOrder("homes/mine/file", "homes/mine/" + far, "top");
+    assertThat(links(user(7, 1000), file, root, mine)).hasSize(4).contains("team/open/link");
+    assertThat(links(user(1000), file, root, mine)).hasSize(5);
+    assertThat(links(user(1000), file, mine, mine)).containsExactlyInAnyOrder("file", far);
+  }
+
+  @Test
+  void info_in_the_mount_locates_data_only_for_readers_and_sends_no_keys() throws IOException {
+    InodeId file = make(1000, root, "file", FileType.REGULAR, 0640);
+    overwrite(file, 0, random(1, 100));
+    TreeJob job = new InodeInfoJob(mount.meta, null);
+
+    List<InodeFacts> member = results(job, user(7, 1000), file, InodeFacts.parser());
+    InodeReport report = new InodeReport(member.get(0), List.of("/file"), 100);
+    member.subList(1, member.size()).forEach(report::addChunks);
+    assertThat(report.toJson())
+        .isEqualTo(
+            InodeReport.of(reads, new InodeWithPaths(reads.inode(file), List.of("/file")), 100)
+                .toJson())
+        .containsEntry("piece_count", 1L);
+    assertThat(mount.meta.fileSystem().toString()).contains("secret_key");
+    assertThat(member.toString()).doesNotContain("secret_key", "access_key");
+
+    List<InodeFacts> stranger = results(job, user(7), file, InodeFacts.parser());
+    assertThat(stranger).hasSize(1);
+    assertThat(stranger.toString()).doesNotContain(uuid, "bucket", "chunks");
+    assertThat(new InodeReport(stranger.get(0), List.of("/file"), 100).toJson())
+        .containsEntry("size_bytes", 100L)
+        .doesNotContainKeys("pieces", "objects", "bucket");
+  }
+
+  private InodeId withQuota(InodeId parent, String name, long bytes, long inodes)
+      throws IOException {
+    InodeId directory = directory(parent, name);
+    mount
+        .meta
+        .quotas()
+        .set(directory, Quota.newBuilder().setBytesMax(bytes).setInodesMax(inodes).build());
+    return directory;
+  }
+
+  private List<Long> limitingQuotas(InodeId directory) throws IOException {
+    return results(new QuotaLookupJob(mount.meta), user(7), directory, QuotaLimits.parser())
+        .get(0)
+        .getQuotasList()
+        .stream()
+        .map(QuotaUse::getDirectory)
+        .toList();
+  }
+
+  @Test
+  void the_mount_finds_the_quotas_with_the_least_room() throws IOException {
+    InodeId tracked = withQuota(root, "tracked", 0, 0);
+    InodeId team = withQuota(tracked, "team", 1000, 500);
+    InodeId home = withQuota(team, "home", 2000, 50);
+
+    assertThat(limitingQuotas(directory(home, "work"))).containsExactly(team.value(), home.value());
+    assertThat(limitingQuotas(team)).containsExactly(team.value());
+    assertThat(limitingQuotas(tracked)).containsExactly(tracked.value());
+    assertThat(limitingQuotas(root)).isEmpty();
   }
 
   @Test

@@ -10,6 +10,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.ClientCredentials;
@@ -254,6 +255,11 @@ public final class MetaClient implements AutoCloseable {
    */
   public FileSystem fileSystem() {
     return routes.fileSystem();
+  }
+
+  /** Returns the last received routing, which contains secrets. */
+  public Routing routing() {
+    return routes.current();
   }
 
   /** Whether all metaservers understand {@code MutateRequest.attributes}. */

@@ -75,7 +75,9 @@ public final class MetadataReader {
     return RpcFutures.await(send(group, request, session));
   }
 
-  CompletableFuture<ReadReply> send(RaftGroupId group, ReadRequest.Builder request, int session) {
+  /** Sends a read without a lease. A {@code session} of 0 means no session. */
+  public CompletableFuture<ReadReply> send(
+      RaftGroupId group, ReadRequest.Builder request, int session) {
     return send(group, request, session, deadline());
   }
 

@@ -22,6 +22,10 @@ record ControlChannel(Path path, IntFunction<IOException> failure) {
   /** O_PATH and O_CLOEXEC. */
   private static final int PATH_ONLY_FLAGS = 0x280000;
 
+  /** O_NOFOLLOW. */
+  private static final int NO_FOLLOW_FLAG =
+      System.getProperty("os.arch").equals("aarch64") ? 0100000 : 0400000;
+
   private static final LibC LIBC = LibC.INSTANCE;
 
   /** An open reference to the inode, which keeps its mount alive. */
@@ -37,7 +41,16 @@ record ControlChannel(Path path, IntFunction<IOException> failure) {
   }
 
   Descriptor open() throws IOException {
-    int number = LIBC.open(FileNameCodec.cString(path), PATH_ONLY_FLAGS, 0);
+    return open(PATH_ONLY_FLAGS);
+  }
+
+  /** Refers to a final symbolic link itself. */
+  Descriptor openWithoutFollowing() throws IOException {
+    return open(PATH_ONLY_FLAGS | NO_FOLLOW_FLAG);
+  }
+
+  private Descriptor open(int flags) throws IOException {
+    int number = LIBC.open(FileNameCodec.cString(path), flags, 0);
     succeeded(number);
     return new Descriptor(number);
   }

@@ -52,7 +52,7 @@ public final class MountTable {
     }
 
     /** Translates a path below the mount point to the path from the mount's root. */
-    private Path inFileSystem(Path path) {
+    public Path inFileSystem(Path path) {
       Path top = FileNameCodec.path(root);
       return path.equals(point) ? top : top.resolve(path.subpath(depth(), path.getNameCount()));
     }

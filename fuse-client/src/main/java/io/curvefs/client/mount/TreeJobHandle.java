@@ -60,12 +60,34 @@ public final class TreeJobHandle implements AutoCloseable {
     return job;
   }
 
+  /** Like {@link #start}, on any inode. A final symbolic link is not followed. */
+  public static TreeJobHandle startWithoutFollowing(Path path, TreeRequest request)
+      throws IOException {
+    ControlChannel named = channel(path);
+    ControlChannel.Descriptor inode = named.openWithoutFollowing();
+    try {
+      TreeJobHandle job =
+          startIfSupported(new ControlChannel(inode.path(), named.failure()), request);
+      if (job == null) {
+        throw failure(path, Errno.EOPNOTSUPP);
+      }
+      return job;
+    } finally {
+      inode.close();
+    }
+  }
+
   /** Like {@link #start}, but returns null if the mount's version lacks this kind of job. */
   public static @Nullable TreeJobHandle startIfSupported(Path directory, TreeRequest request)
       throws IOException {
-    String adminTicket = ticket(directory, TreeJobs.TREE_ADMIN_TICKET);
+    return startIfSupported(channel(directory), request);
+  }
+
+  private static @Nullable TreeJobHandle startIfSupported(ControlChannel inode, TreeRequest request)
+      throws IOException {
+    String adminTicket = ticket(inode, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    TreeJobHandle job = new TreeJobHandle(channel(directory), id);
+    TreeJobHandle job = new TreeJobHandle(inode, id);
     boolean started = false;
     try {
       byte[] bytes = request.toByteArray();
@@ -90,13 +112,14 @@ public final class TreeJobHandle implements AutoCloseable {
    * if the mount cannot clone in batches for this process.
    */
   public static @Nullable String ticket(Path path) throws IOException {
-    String adminTicket = ticket(path, TreeJobs.TREE_ADMIN_TICKET);
-    return adminTicket != null ? adminTicket : ticket(path, TreeJobs.TICKET);
+    String adminTicket = ticket(channel(path), TreeJobs.TREE_ADMIN_TICKET);
+    return adminTicket != null ? adminTicket : ticket(channel(path), TreeJobs.TICKET);
   }
 
-  private static @Nullable String ticket(Path path, String attribute) throws IOException {
+  private static @Nullable String ticket(ControlChannel inode, String attribute)
+      throws IOException {
     int unknownCaller = MountControlAuthorizer.UNKNOWN_CALLER.code();
-    byte[] value = channel(path).find(attribute, Errno.EOPNOTSUPP, Errno.ENODATA, unknownCaller);
+    byte[] value = inode.find(attribute, Errno.EOPNOTSUPP, Errno.ENODATA, unknownCaller);
     return value == null ? null : new String(value, StandardCharsets.UTF_8);
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
+import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -43,6 +44,7 @@ public final class TreeJobContext {
   private static final int STATUS_BYTES = 40 << 10;
 
   private static final int PATH_BYTES_MAX = 4096;
+  private static final int RESULT_PIECE_BYTES = 1024;
 
   private final JobCaller caller;
   private final InodeId directory;
@@ -201,6 +203,20 @@ public final class TreeJobContext {
       Thread.currentThread().interrupt();
       throw new ErrorCodeException(ErrorCode.EINTR);
     }
+  }
+
+  /**
+   * Sends a message of any size to the command, in pieces. Blocks like {@link #report}, and ends
+   * the task if the job is cancelled. For one thread at a time.
+   */
+  void sendResult(MessageLite result) throws ErrorCodeException {
+    checkCancelled();
+    ByteString left = result.toByteString();
+    do {
+      ByteString piece = left.substring(0, Math.min(left.size(), RESULT_PIECE_BYTES));
+      left = left.substring(piece.size());
+      report(TreeProblem.newBuilder().setResult(piece).setResultContinues(!left.isEmpty()).build());
+    } while (!left.isEmpty());
   }
 
   private static TreeProblem shortened(TreeProblem problem) {

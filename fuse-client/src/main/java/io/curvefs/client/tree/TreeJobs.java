@@ -12,6 +12,7 @@ import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.DescribeInode;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
@@ -221,8 +222,19 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           new RollbackJob(
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
+      case SUMMARIZE -> new SummaryJob(mount.namespace().meta());
+      case DESCRIBE_INODE ->
+          new InodeInfoJob(mount.namespace().meta(), linkScope(request.getDescribeInode()));
+      case FIND_QUOTA -> new QuotaLookupJob(mount.namespace().meta());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
+  }
+
+  private InodeInfoJob.@Nullable LinkScope linkScope(DescribeInode request)
+      throws ErrorCodeException {
+    return request.getTop().isEmpty()
+        ? null
+        : new InodeInfoJob.LinkScope(redeem(request.getTop()), redeem(request.getParent()));
   }
 
   private InodeId redeem(String ticket) throws ErrorCodeException {
@@ -337,7 +349,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
   public static boolean isReadOnly(TreeRequest request) {
-    return request.hasDiffSnapshot() || request.hasSearchSnapshots();
+    return request.hasDiffSnapshot()
+        || request.hasSearchSnapshots()
+        || request.hasSummarize()
+        || request.hasDescribeInode()
+        || request.hasFindQuota();
   }
 
   private void startReading(CallerCredentials caller, InodeId directory, String idAndRequest)

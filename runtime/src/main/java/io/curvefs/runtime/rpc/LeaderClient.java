@@ -7,6 +7,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import java.time.Duration;
@@ -286,5 +287,18 @@ public final class LeaderClient {
   /** Where a server listens for requests. */
   public static HostPort address(ServerInfo server) {
     return new HostPort(server.getHost(), server.getPort());
+  }
+
+  /** Returns the addresses of the servers that have a replica of a group. */
+  public static List<HostPort> members(Routing known, int group) {
+    List<Integer> ids =
+        known.getGroupsList().stream()
+            .filter(info -> info.getId() == group)
+            .flatMap(info -> info.getServersList().stream())
+            .toList();
+    return known.getServersList().stream()
+        .filter(server -> ids.contains(server.getId()))
+        .map(LeaderClient::address)
+        .toList();
   }
 }

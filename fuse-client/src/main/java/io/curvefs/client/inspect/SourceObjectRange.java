@@ -1,4 +1,4 @@
-package io.curvefs.cli.inspect;
+package io.curvefs.client.inspect;
 
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;

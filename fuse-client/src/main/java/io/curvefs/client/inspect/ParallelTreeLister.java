@@ -1,6 +1,7 @@
-package io.curvefs.cli.inspect;
+package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
@@ -18,9 +19,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Deque;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -33,16 +32,25 @@ public final class ParallelTreeLister<T> {
   private static final int PAGES_AT_ONCE = 16;
   private static final int NAMES_PER_PAGE = 2048;
 
-  private final UncachedMetadataReader reads;
+  private final UncachedInodeReader reads;
   private final TreeVisitor<T> visitor;
   private final TaskProgressListener progress;
 
   /** The hard-linked files seen so far. */
-  private final Set<Long> linked = new HashSet<>();
+  private final InodeBitmap linked = InodeBitmap.exact();
 
   /** Receives everything below the top directory. */
   public interface TreeVisitor<T> {
     T directory(T parent, ByteString name);
+
+    /**
+     * Receives a directory's inode as of the first page of its listing, also that of the top.
+     *
+     * @return whether to visit its entries
+     */
+    default boolean enter(T directory, Inode inode) throws IOException {
+      return true;
+    }
 
     /**
      * Receives a batch of non-directory inodes. A hard-linked inode is reported only for the first
@@ -56,7 +64,7 @@ public final class ParallelTreeLister<T> {
   private record PendingPage<T>(Cursor<Directory<T>> page, CompletableFuture<ReadReply> answer) {}
 
   public ParallelTreeLister(
-      UncachedMetadataReader reads, TreeVisitor<T> visitor, TaskProgressListener progress) {
+      UncachedInodeReader reads, TreeVisitor<T> visitor, TaskProgressListener progress) {
     this.reads = reads;
     this.visitor = visitor;
     this.progress = progress;
@@ -97,7 +105,7 @@ public final class ParallelTreeLister<T> {
       throws IOException {
     ReadReply reply;
     try {
-      reply = UncachedMetadataReader.await(asked.answer);
+      reply = UncachedInodeReader.await(asked.answer);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
@@ -105,6 +113,9 @@ public final class ParallelTreeLister<T> {
       return 0; // removed concurrently
     }
     T handle = asked.page.directory().handle;
+    if (asked.page.after().isEmpty() && !visitor.enter(handle, reply.getInodes(0))) {
+      return 0;
+    }
     List<Directory<T>> subdirectories = new ArrayList<>();
     List<Inode> files = new ArrayList<>();
     List<Long> elsewhere = new ArrayList<>();

@@ -1,4 +1,4 @@
-package io.curvefs.cli.inspect;
+package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
@@ -34,13 +34,13 @@ public final class InodePathResolver {
   /** The placeholder for a directory that was deleted, or moved during the search. */
   private static final String UNKNOWN = "?";
 
-  private final UncachedMetadataReader reads;
+  private final UncachedInodeReader reads;
   private final TaskProgressListener progress;
 
   /** The entries of the directories resolved so far, and of all their ancestors. */
   private final Map<Long, FoundName> directories = new HashMap<>();
 
-  public InodePathResolver(UncachedMetadataReader reads, TaskProgressListener progress) {
+  public InodePathResolver(UncachedInodeReader reads, TaskProgressListener progress) {
     this.reads = reads;
     this.progress = progress;
   }
@@ -83,7 +83,8 @@ public final class InodePathResolver {
     }
   }
 
-  private List<FoundName> names(Collection<Inode> inodes) throws IOException {
+  /** Returns the directory entries that refer to the inodes. */
+  List<FoundName> names(Collection<Inode> inodes) throws IOException {
     List<FoundName> names = new ArrayList<>();
     Map<Long, List<Long>> byDirectory = new TreeMap<>(); // key 0: the directory is unknown
     for (Inode inode : inodes) {

@@ -1,4 +1,4 @@
-package io.curvefs.cli.inspect;
+package io.curvefs.client.inspect;
 
 /** Receives the progress of a long operation, on the thread that started it. */
 @FunctionalInterface
