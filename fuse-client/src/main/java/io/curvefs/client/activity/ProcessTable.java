@@ -15,6 +15,9 @@ import java.util.regex.Pattern;
 final class ProcessTable {
   private static final Pattern SLURM_JOB = Pattern.compile("slurm[^\n]*?/job_(\\d{1,12})\\b");
 
+  /** Since 26.05, Slurm names the cgroup by the job's SLUID, unless CgroupJobIdPaths is set. */
+  private static final Pattern SLUID = Pattern.compile("slurmstepd\\.scope/(s[0-9A-Z]{13})\\b");
+
   /** The systemd driver writes underscores for hyphens. The id of a static pod has neither. */
   private static final Pattern POD = Pattern.compile("[/-]pod([0-9a-f_-]{32,36})\\b");
 
@@ -77,7 +80,7 @@ final class ProcessTable {
         new JobKey(
             uid == JobKey.UNKNOWN_UID ? Long.parseLong(uids.get(FS_UID)) : uid,
             sandbox.equals(ownSandbox) ? "" : sandbox,
-            cgroups.contains("slurm") ? innermost(SLURM_JOB, cgroups).orElse("") : "",
+            slurmJob(cgroups),
             watchers.isEmpty() ? 0 : nearestAncestor(status, watchers)),
         number(status, "Tgid"),
         ProcFiles.field(status, "NSpid").size() > 1,
@@ -121,6 +124,12 @@ final class ProcessTable {
       parent = parent(parent);
     }
     return 0;
+  }
+
+  private static String slurmJob(String cgroups) {
+    return cgroups.contains("slurm")
+        ? innermost(SLURM_JOB, cgroups).or(() -> innermost(SLUID, cgroups)).orElse("")
+        : "";
   }
 
   private static String sandbox(String cgroups) {
