@@ -38,7 +38,7 @@ final class CommandList {
               "Back up and migrate",
               List.of("backup", "restore", "recover", "dump", "load", "export")),
           Map.entry("Check and clean up", List.of("info", "fsck", "gc", "compact")),
-          Map.entry("Measure", List.of("doctor", "stats", "profile", "bench")));
+          Map.entry("Measure", List.of("doctor", "top", "stats", "profile", "bench")));
 
   private CommandList() {}
 

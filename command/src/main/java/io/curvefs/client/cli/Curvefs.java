@@ -12,6 +12,7 @@ import io.curvefs.cli.clone.CloneCommand;
 import io.curvefs.cli.cluster.BalanceCommand;
 import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
+import io.curvefs.cli.cluster.TopCommand;
 import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.doctor.DoctorCommand;
 import io.curvefs.cli.dump.DumpCommand;
@@ -72,6 +73,7 @@ import picocli.CommandLine.Command;
       ExportCommand.class,
       ClusterCommand.class,
       ClientsCommand.class,
+      TopCommand.class,
       BalanceCommand.class,
       BackupCommand.class,
       RestoreCommand.class,

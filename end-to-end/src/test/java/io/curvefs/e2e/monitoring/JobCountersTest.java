@@ -152,6 +152,18 @@ class JobCountersTest {
                 .out());
   }
 
+  private static boolean isRanked(int uid) {
+    String meta = "--meta=" + cluster.addresses();
+    return JsonMapper.shared()
+        .readTree(InProcessCommand.curvefs("top", mount.fileSystem(), meta, "--json").ok().out())
+        .path("jobs")
+        .valueStream()
+        .anyMatch(
+            job ->
+                job.path("uid").asInt(0) == uid
+                    && job.path("meta_requests_per_second").asDouble() > 0);
+  }
+
   @Test
   void profile_groups_threads_by_process_and_by_job() {
     try (Python python =
@@ -181,6 +193,8 @@ class JobCountersTest {
                       job ->
                           job.get("uid").asInt() == 1003
                               && job.at("/tiers/metadata/requests").asInt() > 0));
+      Await.until(
+          "a heartbeat has reported the job's metaserver requests", TIMEOUT, () -> isRanked(1003));
       Await.until(
           "the job is in the table",
           TIMEOUT,

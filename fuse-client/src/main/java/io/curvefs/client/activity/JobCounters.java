@@ -14,6 +14,7 @@ final class JobCounters {
 
   final JobKey key;
   final BusyTime busy = new BusyTime();
+  final LongAdder metaRequests = new LongAdder();
 
   /** Written under the lock of the {@link ActivitySampler}. */
   volatile ThreadTimes threadTimes = ThreadTimes.NONE;
@@ -53,6 +54,9 @@ final class JobCounters {
         metadataNanos = trace.metadataNanos();
         of(ServiceTier.METADATA).waitNanos.add(metadataNanos);
       }
+    }
+    if (trace.metadataRequests() > 0) {
+      metaRequests.add(trace.metadataRequests());
     }
     of(tier).requests.increment();
     of(tier).waitNanos.add(nanos - metadataNanos);

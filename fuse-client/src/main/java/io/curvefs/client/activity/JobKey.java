@@ -8,7 +8,7 @@ import java.util.List;
  *
  * @param uid the user, as the mount sees it; {@link #UNKNOWN_UID} if it is unknown
  * @param sandbox "pod UID", "container ID" or {@link #UNKNOWN}; empty on the host
- * @param slurmJob the id of the Slurm job; empty if there is none
+ * @param slurmJob the id or the SLUID of the Slurm job; empty if there is none
  * @param watcher the process whose descendants these are, if they are counted separately; otherwise
  *     0
  */
@@ -20,6 +20,11 @@ public record JobKey(long uid, String sandbox, String slurmJob, int watcher) {
 
   static JobKey unknown(long uid) {
     return new JobKey(uid, UNKNOWN, "", 0);
+  }
+
+  /** Returns the job as other hosts know it: a watcher is a process of this host. */
+  JobKey withoutWatcher() {
+    return new JobKey(uid, sandbox, slurmJob, 0);
   }
 
   /** Returns a name without the user, such as "slurm job 42" or "other processes". */

@@ -10,6 +10,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
@@ -28,6 +29,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -333,6 +335,11 @@ public final class MetaClient implements AutoCloseable {
    */
   public void reportJournalBytes(LongSupplier bytes) {
     sessions.reportJournalBytes(bytes);
+  }
+
+  /** Sets the source of the job loads reported in each heartbeat. The supplier must not block. */
+  public void reportJobLoads(Supplier<JobLoadReport> loads) {
+    sessions.reportJobLoads(loads);
   }
 
   public MetadataReader reads() {

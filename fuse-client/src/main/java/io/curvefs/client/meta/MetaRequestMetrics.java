@@ -1,6 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.runtime.metrics.LatencyTimers;
+import io.curvefs.runtime.metrics.TierTrace;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
@@ -25,6 +26,7 @@ final class MetaRequestMetrics {
   <T> CompletableFuture<T> send(Enum<?> operation, Supplier<CompletableFuture<T>> request) {
     OperationMeters counting = meters.computeIfAbsent(operation, this::meters);
     counting.requests.increment();
+    TierTrace.current().sentMetadataRequest();
     long begun = System.nanoTime();
     return request
         .get()

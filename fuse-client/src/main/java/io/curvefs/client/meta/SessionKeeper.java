@@ -14,6 +14,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
@@ -33,6 +34,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -75,6 +77,7 @@ final class SessionKeeper implements AutoCloseable {
   private final ScheduledExecutorService thread;
 
   private volatile LongSupplier stagedBytes = () -> 0;
+  private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
 
   /** Held while the routing is replaced, not while it is requested. */
   private final Object refreshing = new Object();
@@ -367,6 +370,10 @@ final class SessionKeeper implements AutoCloseable {
     stagedBytes = bytes;
   }
 
+  void reportJobLoads(Supplier<JobLoadReport> loads) {
+    jobLoads = loads;
+  }
+
   /** Sends a heartbeat as soon as possible, ahead of schedule. */
   void heartbeatNow() {
     try {
@@ -430,14 +437,15 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   private CoordinateReply sendHeartbeat(SessionId id, Deadline deadline) throws ErrorCodeException {
+    boolean isMain = id.value() == saved.get(SESSION_ID);
     return callCoordinator(
         CoordinateRequest.newBuilder()
             .setHeartbeat(
                 HeartbeatRequest.newBuilder()
                     .setSession(id.value())
                     .setRoutingEpoch(routes.epoch())
-                    .setStagedBytes(
-                        id.value() == saved.get(SESSION_ID) ? stagedBytes.getAsLong() : 0)
+                    .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
+                    .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
                     .setWorker(
                         MountWorker.newBuilder()
                             .setHost(description.getHost())

@@ -6,6 +6,7 @@ import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.activity.JobAccounting;
+import io.curvefs.client.activity.JobLoadReporter;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.UploadBacklog;
@@ -210,6 +211,7 @@ public final class MountProcess implements AutoCloseable {
                   registry));
       TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
       JobAccounting jobs = new JobAccounting(Path.of("/proc"), System::nanoTime);
+      meta.reportJobLoads(new JobLoadReporter(jobs)::report);
       MountControlHandler control =
           new MountControlHandler(
               path.location(),

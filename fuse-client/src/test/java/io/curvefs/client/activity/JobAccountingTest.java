@@ -3,6 +3,10 @@ package io.curvefs.client.activity;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import io.curvefs.proto.JobLoad;
+import io.curvefs.proto.JobLoadReport;
+import io.curvefs.proto.JobRates;
+import io.curvefs.runtime.metrics.JobLoads;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.io.ByteArrayInputStream;
@@ -81,6 +85,9 @@ class JobAccountingTest {
   @CsvSource({
     "6:freezer:/slurm_node1/uid_7/job_42/step_0, slurm job 42",
     "0::/system.slice/slurmstepd.scope/job_42/step_batch/user/task_0, slurm job 42",
+    "0::/system.slice/slurmstepd.scope/sEKNKTV3WPV500/step_0/user/task_0, slurm job sEKNKTV3WPV500",
+    "0::/system.slice/n1_slurmstepd.scope/sEKNKTV3WPV500/step_batch, slurm job sEKNKTV3WPV500",
+    "0::/system.slice/slurmstepd.scope/system, other processes",
     "4:memory:/kubepods/burstable/pod" + POD + "/" + HEX + HEX + ", pod " + POD,
     "0::/../../kubepods-pod0a1b2c3d_1111_2222_3333_444455556666.slice/cri.scope, pod " + POD,
     "0::/system.slice/docker-" + HEX + HEX + ".scope, container 0123456789ab",
@@ -213,6 +220,74 @@ class JobAccountingTest {
     slow.end(clock.get());
     assertThat(sample().jobs()).hasSize(2);
     assertThat(sample().tier(ServiceTier.MEMORY).requests()).isEqualTo(callers + 2);
+  }
+
+  @Test
+  void a_report_has_the_recent_rates_of_a_job_and_is_empty_once_it_is_idle() throws IOException {
+    JobLoadReporter reporter = new JobLoadReporter(accounting);
+    process(10, 1, "0::/slurm/job_1");
+    process(11, 10, "0::/slurm/job_1");
+    sampler.sample(7, 11, true); // the descendants of 10 are counted separately
+    JobAccounting.Recorder read = begin(7, 10);
+    TierTrace.current().sentMetadataRequest();
+    TierTrace.current().served(ServiceTier.STORE, 400);
+    TierTrace.current().served(ServiceTier.DISK, 999);
+    read.end(clock.addAndGet(SECOND));
+    JobAccounting.Recorder write = begin(7, 11);
+    TierTrace.current().served(ServiceTier.WRITES, 80);
+    write.end(clock.addAndGet(3 * SECOND));
+
+    List<JobLoad> jobs = reporter.report().getJobsList();
+    assertThat(jobs).extracting(JobLoad::getJob).containsExactly("slurm job 1");
+    assertThat(jobs.get(0).getRates().getWaitSeconds()).isCloseTo(1, within(0.001));
+    assertThat(jobs.get(0).getRates().toBuilder().clearWaitSeconds().build())
+        .isEqualTo(
+            JobRates.newBuilder()
+                .setRequests(0.5)
+                .setMetaRequests(0.25)
+                .setStoreReadBytes(100)
+                .setWrittenBytes(20)
+                .build());
+    clock.addAndGet(4 * SECOND);
+    assertThat(reporter.report().getJobs(0).getRates().getStoreReadBytes()).isEqualTo(50);
+    clock.addAndGet(8 * SECOND);
+    assertThat(reporter.report().getSerializedSize()).isZero();
+
+    begin(7, 10); // never completes
+    clock.addAndGet(12 * SECOND);
+    assertThat(reporter.report().getJobs(0).getRates().getWaitSeconds())
+        .isCloseTo(1, within(0.001));
+  }
+
+  @Test
+  void a_report_is_bounded_keeps_the_busiest_job_of_each_measure_and_loses_no_request() {
+    JobLoadReporter reporter = new JobLoadReporter(accounting);
+    long start = clock.get();
+    for (int uid = 100; uid < 300; uid++) {
+      begin(uid, 0).end(clock.addAndGet(SECOND / 1000));
+      begin(uid, 0).end(clock.addAndGet(SECOND / 1000));
+    }
+    JobAccounting.Recorder read = begin(1, 0);
+    TierTrace.current().served(ServiceTier.STORE, 1);
+    read.end(clock.addAndGet(SECOND / 1000));
+    JobAccounting.Recorder lookup = begin(2, 0);
+    TierTrace.current().sentMetadataRequest();
+    lookup.end(clock.addAndGet(SECOND / 1000));
+    begin(3, 0);
+    clock.set(start + 4 * SECOND);
+
+    JobLoadReport report = reporter.report();
+    assertThat(report.getJobsList())
+        .hasSize(JobLoads.REPORTED_JOBS_MAX)
+        .extracting(JobLoad::getUid)
+        .contains(1, 2, 3);
+    assertThat(report.getSerializedSize()).isLessThan(1500);
+    assertThat(
+            report.getJobsList().stream()
+                .map(JobLoad::getRates)
+                .reduce(report.getUnlisted(), JobLoads::sum)
+                .getRequests())
+        .isEqualTo(402 / 4.0);
   }
 
   @Test

@@ -38,6 +38,7 @@ final class CoordinatorAccessPolicy {
       case GET_ROUTING -> covers(grant, request.getGetRouting().getFileSystem(), tables);
       case LIST_FS -> covers(grant, request.getListFs().getName(), tables);
       case LIST_CLIENTS -> covers(grant, request.getListClients().getName(), tables);
+      case RANK_JOBS -> covers(grant, request.getRankJobs().getFileSystem(), tables);
       case OPEN_SESSION ->
           request.getOpenSession().getIdMin() == 0
               && covers(grant, request.getOpenSession().getFileSystem(), tables);

@@ -18,6 +18,7 @@ import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.OpenSessionRequest;
+import io.curvefs.proto.RankJobsRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.Session;
@@ -27,6 +28,7 @@ import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -116,6 +118,8 @@ public final class CoordinatorService {
       case LIST_CLIENTS ->
           coordinator.query(
               tables -> clients(leaderTerm, tables, request.getListClients(), caller));
+      case RANK_JOBS ->
+          coordinator.query(tables -> rankJobs(leaderTerm, tables, request.getRankJobs(), caller));
       case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken(), caller);
       case RECORD_KEY -> rotation.recordKey(leaderTerm, caller);
       case END_GRACE -> rotation.endGrace(leaderTerm);
@@ -219,17 +223,37 @@ public final class CoordinatorService {
       LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);
+    for (Client client : describeClients(leaderTerm, tables, list, caller)) {
+      reply.addClients(client.toBuilder().clearJobLoads());
+    }
+    return reply.build();
+  }
+
+  private static CoordinateReply rankJobs(
+      LeaderTerm leaderTerm, CoordinatorTables tables, RankJobsRequest request, Asker caller)
+      throws ErrorCodeException {
+    ListFsRequest list = ListFsRequest.newBuilder().setName(request.getFileSystem()).build();
+    return CoordinateReply.newBuilder()
+        .setJobRanking(JobRanker.rank(describeClients(leaderTerm, tables, list, caller), request))
+        .build();
+  }
+
+  private static List<Client> describeClients(
+      LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
+      throws ErrorCodeException {
+    List<Client> clients = new ArrayList<>();
     for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       for (Session session : tables.sessionsOf(fileSystem.getId())) {
-        reply.addClients(
+        clients.add(
             leaderTerm
                 .leases()
                 .describe(new SessionId(session.getId()))
                 .setSession(leaderTerm.leases().withCurrentWorker(session))
-                .setFileSystem(fileSystem.getName()));
+                .setFileSystem(fileSystem.getName())
+                .build());
       }
     }
-    return reply.build();
+    return clients;
   }
 
   private CoordinateReply list(
@@ -355,6 +379,9 @@ public final class CoordinatorService {
             .setStagedBytes(heartbeat.getStagedBytes());
     if (heartbeat.hasWorker()) {
       status.setWorker(heartbeat.getWorker());
+    }
+    if (heartbeat.hasJobLoads()) {
+      status.setJobLoads(JobRanker.bounded(heartbeat.getJobLoads()));
     }
     leaderTerm.leases().recordStatus(new SessionId(heartbeat.getSession()), status.build());
     return lease(tables)

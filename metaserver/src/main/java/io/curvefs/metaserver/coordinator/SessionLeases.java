@@ -80,7 +80,7 @@ final class SessionLeases {
   /**
    * Records the status that a session has reported.
    *
-   * @param status the session's routing epoch, journal and caller identity
+   * @param status the session's routing epoch, journal, job loads and caller identity
    */
   synchronized void recordStatus(SessionId session, Client status) {
     if (lastHeartbeat.containsKey(session)) {

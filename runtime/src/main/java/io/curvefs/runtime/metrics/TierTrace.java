@@ -13,6 +13,7 @@ public final class TierTrace {
   private ServiceTier tier = ServiceTier.MEMORY;
   private final Map<ServiceTier, Long> bytes = new EnumMap<>(ServiceTier.class);
   private long metadataNanos;
+  private int metadataRequests;
 
   private TierTrace() {}
 
@@ -27,6 +28,7 @@ public final class TierTrace {
     }
     tier = initial;
     metadataNanos = 0;
+    metadataRequests = 0;
   }
 
   public void served(ServiceTier by, long count) {
@@ -40,6 +42,10 @@ public final class TierTrace {
     metadataNanos += nanos;
   }
 
+  public void sentMetadataRequest() {
+    metadataRequests++;
+  }
+
   /** Returns the farthest tier that took part. */
   public ServiceTier tier() {
     return tier;
@@ -47,6 +53,10 @@ public final class TierTrace {
 
   public long bytes(ServiceTier of) {
     return bytes.getOrDefault(of, 0L);
+  }
+
+  public int metadataRequests() {
+    return metadataRequests;
   }
 
   public long metadataNanos() {
