@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.posix.QuotaTotals;
 import io.curvefs.proto.GetQuotas;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Quota;
@@ -15,7 +16,6 @@ import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -53,26 +53,12 @@ public final class QuotaClient {
           meta.reads()
               .send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
     }
-    Map<InodeId, QuotaUse> uses = new HashMap<>();
-    boolean isRecounting = false;
-    for (CompletableFuture<ReadReply> asked : replies) {
-      ReadReply reply = RpcFutures.await(asked);
-      isRecounting |= reply.getRecounting();
-      reply
-          .getQuotasList()
-          .forEach(use -> uses.merge(new InodeId(use.getDirectory()), use, QuotaClient::sum));
+    List<ReadReply> shares = new ArrayList<>();
+    for (CompletableFuture<ReadReply> reply : replies) {
+      shares.add(RpcFutures.await(reply));
     }
-    uses.values().removeIf(use -> !use.hasQuota());
-    uses.replaceAll((directory, use) -> use.toBuilder().setInodes(use.getInodes() - 1).build());
-    return new QuotaUsageReport(uses, isRecounting);
-  }
-
-  private static QuotaUse sum(QuotaUse one, QuotaUse other) {
-    return (one.hasQuota() ? one : other)
-        .toBuilder()
-            .setBytes(one.getBytes() + other.getBytes())
-            .setInodes(one.getInodes() + other.getInodes())
-            .build();
+    return new QuotaUsageReport(
+        QuotaTotals.of(shares), shares.stream().anyMatch(ReadReply::getRecounting));
   }
 
   /**

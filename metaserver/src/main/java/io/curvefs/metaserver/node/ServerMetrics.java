@@ -21,6 +21,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.metrics.GaugeTable;
 import io.curvefs.runtime.metrics.LatencyTimers;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.ProcessLabels;
@@ -274,7 +275,11 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   public BackupMetrics newBackupMetrics() {
-    return new BackupMetrics(registry);
+    return new BackupMetrics(newGaugeTable());
+  }
+
+  public GaugeTable newGaugeTable() {
+    return new GaugeTable(registry);
   }
 
   /** Registers a process-wide gauge. */

@@ -47,6 +47,10 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
                     : CompletableFuture.failedFuture(failure));
   }
 
+  CompletableFuture<ReadReply> read(RaftGroupId group, ReadRequest request, Deadline deadline) {
+    return leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline);
+  }
+
   /** Has a group upload a file system's inline blocks. Fails with BUSY if some remain. */
   CompletableFuture<?> uploadBacklog(RaftGroupId group, int fileSystem, Deadline deadline) {
     ReadRequest request =
@@ -54,8 +58,7 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
             .setTarget(Target.newBuilder().setGroup(group.value()).setFileSystem(fileSystem))
             .setDrainInlineBlocks(DrainInlineBlocks.newBuilder().setWaitMillis(DRAIN_WAIT_MILLIS))
             .build();
-    return leaders
-        .call(group, RpcMethod.READ, request, ReadReply.class, deadline)
+    return read(group, request, deadline)
         .thenApply(ReadReply::getInlineBacklog)
         .thenCompose(
             left ->

@@ -26,6 +26,8 @@ import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.SmallWritesJob;
+import io.curvefs.metaserver.coordinator.UsageCollector;
+import io.curvefs.metaserver.coordinator.UsageMetricsJob;
 import io.curvefs.metaserver.coordinator.ViewService;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
@@ -438,6 +440,14 @@ public final class MetaServer implements AutoCloseable {
     smallWrites.start();
     bucketBackups.start();
     bucketHeartbeats.start();
+    closeOnShutdown(
+            new UsageMetricsJob(
+                coordinator,
+                new UsageCollector(groupPort::read),
+                metrics.newGaugeTable(),
+                System::nanoTime,
+                scheduler("usage-metrics", 1)))
+        .start();
     balance.start();
     moves.start();
     closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();

@@ -1,0 +1,38 @@
+package io.curvefs.posix;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.ReadReply;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Sums the Raft groups' shares of quota usage. Pure. */
+public final class QuotaTotals {
+  private QuotaTotals() {}
+
+  /**
+   * Returns the usage of each directory that has a quota, excluding the directory itself.
+   *
+   * @param replies the reply of each group to GET_QUOTAS
+   */
+  public static Map<InodeId, QuotaUse> of(List<ReadReply> replies) {
+    Map<InodeId, QuotaUse> uses = new HashMap<>();
+    for (ReadReply reply : replies) {
+      reply
+          .getQuotasList()
+          .forEach(use -> uses.merge(new InodeId(use.getDirectory()), use, QuotaTotals::sum));
+    }
+    uses.values().removeIf(use -> !use.hasQuota());
+    uses.replaceAll((directory, use) -> use.toBuilder().setInodes(use.getInodes() - 1).build());
+    return uses;
+  }
+
+  private static QuotaUse sum(QuotaUse one, QuotaUse other) {
+    return (one.hasQuota() ? one : other)
+        .toBuilder()
+            .setBytes(one.getBytes() + other.getBytes())
+            .setInodes(one.getInodes() + other.getInodes())
+            .build();
+  }
+}
