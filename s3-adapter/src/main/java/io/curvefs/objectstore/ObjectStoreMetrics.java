@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.atomic.DoubleAdder;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +39,8 @@ public final class ObjectStoreMetrics {
   private final LongAdder bytesSent = new LongAdder();
   private final LongAdder bytesReceived = new LongAdder();
   private final LongAdder outages = new LongAdder();
+  private final TransferTime downloads = new TransferTime(System::nanoTime);
+  private final DoubleAdder downloadLimitWaitSeconds = new DoubleAdder();
 
   /** The {@link System#nanoTime} at which the current outage began; null if there is none. */
   private volatile @Nullable Long outageStartNanos;
@@ -143,6 +146,20 @@ public final class ObjectStoreMetrics {
   /** Counts received bytes of an object. */
   public void received(long bytes) {
     bytesReceived.add(bytes);
+  }
+
+  /** Returns the time spent receiving the bodies of GETs, after their headers. */
+  public TransferTime downloads() {
+    return downloads;
+  }
+
+  /** Counts the time for which a bandwidth limit delayed a GET. */
+  public void waitedForDownloadLimit(long nanos) {
+    downloadLimitWaitSeconds.add((double) nanos / 1e9);
+  }
+
+  public double downloadLimitWaitSeconds() {
+    return downloadLimitWaitSeconds.sum();
   }
 
   /** Returns all counters. Each is exact, but they are not read atomically as a set. */

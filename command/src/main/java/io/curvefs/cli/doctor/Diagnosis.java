@@ -82,8 +82,13 @@ final class Diagnosis {
     return whole;
   }
 
-  /** Whether a phase has most of the job's waits for its main tier, not just their peaks. */
+  /**
+   * Whether a phase has most of the job's waits for locks or its main tier, not just their peaks.
+   */
   private static boolean standsOut(JobTotals phase, JobTotals whole) {
+    if (phase.lockShare() > 0.5) {
+      return phase.perThread.lockSeconds() >= whole.perThread.lockSeconds() / 2;
+    }
     ServiceTier main =
         Collections.max(
             phase.tiers.keySet(),

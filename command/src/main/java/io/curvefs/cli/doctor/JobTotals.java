@@ -14,7 +14,10 @@ final class JobTotals {
   final Map<ServiceTier, TierUsage> tiers = TierUsage.byTier(tier -> TierUsage.NONE);
   CpuLimit cpu = CpuLimit.UNKNOWN;
 
-  /** The times of an average thread, which can be compared with the length of the run. */
+  /**
+   * The times of an average thread, which can be compared with the length of the run. Its waiting
+   * time includes that for locks.
+   */
   ThreadTimes perThread = ThreadTimes.NONE;
 
   /** Excludes the startup of the job before its first request. */
@@ -39,10 +42,11 @@ final class JobTotals {
     double threads = Math.max(1, Math.max(present, overlap));
     double running = Math.min(seconds, times.cpuSeconds() / threads);
     double queued = Math.min(seconds - running, times.runQueueSeconds() / threads);
+    double locked = Math.min(seconds - running - queued, times.lockSeconds() / threads);
     // A thread is not blocked by the requests that the kernel reads ahead while it computes.
-    double blocked = Math.min(seconds - running - queued, times.waitSeconds() / threads);
-    perThread = perThread.plus(new ThreadTimes(blocked, running, queued));
-    if (increase.busySeconds() > 0) {
+    double blocked = Math.min(seconds - running - queued, locked + times.waitSeconds() / threads);
+    perThread = perThread.plus(new ThreadTimes(blocked, running, queued, locked));
+    if (increase.busySeconds() > 0 || locked > 0) {
       activeSeconds += seconds;
       threadSeconds += threads * seconds;
     }
@@ -74,6 +78,11 @@ final class JobTotals {
   /** Returns the mean number of threads while the job used the mount. */
   double threads() {
     return activeSeconds > 0 ? threadSeconds / activeSeconds : 0;
+  }
+
+  /** Returns the share of the waiting time that was for file locks, from 0 to 1. */
+  double lockShare() {
+    return perThread.lockSeconds() > 0 ? perThread.lockSeconds() / perThread.waitSeconds() : 0;
   }
 
   TierUsage tier(ServiceTier tier) {

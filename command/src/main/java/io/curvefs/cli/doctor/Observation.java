@@ -78,7 +78,10 @@ final class Observation {
 
   private void addJobs(MountActivity sample, MountTotals interval) {
     for (JobActivity job : sample.jobsSince(last)) {
-      if (job.busySeconds() > 0 || job.total().requests() > 0 || jobs.containsKey(job.key())) {
+      if (job.busySeconds() > 0
+          || job.threadTimes().lockSeconds() > 0
+          || job.total().requests() > 0
+          || jobs.containsKey(job.key())) {
         jobs.computeIfAbsent(job.key(), JobTotals::new).add(job, interval.seconds());
         addIfSlow(job, interval);
       }

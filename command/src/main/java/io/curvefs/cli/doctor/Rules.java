@@ -37,6 +37,7 @@ final class Rules {
   private final Phase phase;
   private final MountTotals mount;
   private final JobTotals job;
+  private final Downloads downloads;
   private final String warmup;
 
   private record Rule(boolean applies, Supplier<Finding> finding) {}
@@ -46,10 +47,11 @@ final class Rules {
     this.phase = phase;
     this.mount = phase.mount();
     this.job = phase.job();
+    this.downloads = new Downloads(mount);
     this.warmup = "curvefs warmup add " + ShellQuoter.quote(path);
   }
 
-  /** Returns the findings of the first group that has any: it explains those of the later ones. */
+  /** Returns the causes, or the symptoms if there is none. Lock waits are independent of both. */
   List<Finding> findings() {
     boolean store = waitsFor(ServiceTier.STORE);
     boolean mountCpu = waitsForMount() && phase.isMountOutOfCpu();
@@ -59,6 +61,7 @@ final class Rules {
             new Rule(waitsForMount() && run.peak("curvefs.s3.outage.seconds") > 0, this::outage),
             new Rule((store || waitsFor(ServiceTier.WRITES)) && isThrottled(), this::throttling),
             new Rule(store && isAtDownloadLimit(), this::downloadLimit),
+            new Rule(store && isLinkSaturated(), this::saturatedLink),
             new Rule(!run.memcachedDown.isEmpty(), this::memcachedDown),
             new Rule(mountCpu, this::mountCpuLimit),
             new Rule(!mountCpu && isJobOutOfCpu(), this::jobCpuLimit),
@@ -73,7 +76,10 @@ final class Rules {
             new Rule(waitsFor(ServiceTier.MEMORY, ServiceTier.DISK), this::cachedReads),
             new Rule(waitsForMount() && isStalled(), this::stalled));
     List<Finding> found = apply(causes);
-    return found.isEmpty() ? apply(symptoms) : found;
+    Rule locks = new Rule(waitsForMount() && job.lockShare() > TIER_SHARE_MIN, this::lockWaits);
+    return Stream.of(apply(List.of(locks)), found.isEmpty() ? apply(symptoms) : found)
+        .flatMap(List::stream)
+        .toList();
   }
 
   private static List<Finding> apply(List<Rule> rules) {
@@ -82,7 +88,7 @@ final class Rules {
 
   Verdict verdict() {
     // At a limit, idle workers wait for the slowest one: a loader returns its batches in order.
-    return waitsFor(ServiceTier.STORE) && isAtDownloadLimit()
+    return waitsFor(ServiceTier.STORE) && (isAtDownloadLimit() || isLinkSaturated())
         ? Verdict.STORAGE_BOUND
         : phase.verdict();
   }
@@ -93,13 +99,17 @@ final class Rules {
 
   private boolean waitsFor(ServiceTier... tiers) {
     double seconds = Stream.of(tiers).mapToDouble(tier -> job.tier(tier).waitSeconds()).sum();
-    return waitsForMount() && !isStalled() && seconds > TIER_SHARE_MIN * job.total().waitSeconds();
+    return waitsForMount()
+        && !isStalled()
+        && seconds * (1 - job.lockShare()) > TIER_SHARE_MIN * job.total().waitSeconds();
   }
 
   /** Whether most of the waiting was for requests that have not completed. */
   private boolean isStalled() {
     return run.last.job(job.key).inFlight() > 0
-        && job.total().waitSeconds() < job.perThread.waitSeconds() / 2;
+        && job.total().waitSeconds()
+            < (job.perThread.waitSeconds() - job.perThread.lockSeconds()) / 2
+        && job.lockShare() < 1 - TIER_SHARE_MIN;
   }
 
   private Finding stalled() {
@@ -108,6 +118,16 @@ final class Rules {
         "Requests do not complete",
         "Requests still waiting at the end: %d.".formatted(run.last.job(job.key).inFlight()),
         "Check the metaservers with 'curvefs cluster'. The mount's log names what it waits for.");
+  }
+
+  /** Names neither the file nor the holder, which may belong to another user. */
+  private Finding lockWaits() {
+    return new Finding(
+        "lock_waits",
+        "The job waits for file locks",
+        "It spent %s of the time waiting for flock or fcntl locks held by other processes, on this host or another."
+            .formatted(percent(job.perThread.lockSeconds(), mount.seconds())),
+        "Give each process its own file or cache directory, hold locks for less time, or take shared locks to read. More readers and caches do not help.");
   }
 
   private Finding outage() {
@@ -134,12 +154,27 @@ final class Rules {
             + warmup);
   }
 
-  private double downloadRate() {
-    return mount.increase("curvefs.s3.bytes.received") / Math.max(1, mount.downloadSeconds());
+  private boolean isAtDownloadLimit() {
+    return reaches(downloads.bytesPerSecond(), run.setting("download_limit"))
+        || downloads.areDelayedByLimit();
   }
 
-  private boolean isAtDownloadLimit() {
-    return reaches(downloadRate(), run.setting("download_limit"));
+  private boolean isLinkSaturated() {
+    // A mount without CPU time also receives slowly.
+    return downloads.saturateLink() && !isAtDownloadLimit() && !phase.isMountOutOfCpu();
+  }
+
+  private Finding saturatedLink() {
+    return new Finding(
+        "saturated_link",
+        "The link to the object store is saturated",
+        "The mount was receiving data for %s of the time, at %s/s in total and %s/s per request."
+            .formatted(
+                percent(downloads.busyShare(), 1),
+                ByteSize.text(downloads.bytesPerSecond()),
+                ByteSize.text(downloads.bytesPerSecondOfRequest())),
+        "More readers would only share this bandwidth. Check the network and the store's bandwidth limit, share downloads between hosts with 'curvefs cachecluster'"
+            + orCache());
   }
 
   private Finding downloadLimit() {
@@ -147,7 +182,9 @@ final class Rules {
         "download_limit",
         "The mount is at its download limit",
         "It downloaded %s/s, and may download %s/s."
-            .formatted(ByteSize.text(downloadRate()), ByteSize.text(run.setting("download_limit"))),
+            .formatted(
+                ByteSize.text(downloads.bytesPerSecond()),
+                ByteSize.text(run.setting("download_limit"))),
         "Raise the mount option download_limit, or cache the data before the job: " + warmup);
   }
 

@@ -115,6 +115,64 @@ class DiagnosisTest {
     assertThat(findings(waitingFor(ServiceTier.STORE))).containsExactly("store_throttling");
   }
 
+  private List<String> findingsOfDownloads(
+      double bytes, double requests, double transfers, double busy) {
+    metrics.put("curvefs.s3.bytes.received", bytes);
+    metrics.put("curvefs.s3.answers.seconds{verb=GET}", requests);
+    metrics.put("curvefs.s3.download.seconds", transfers);
+    metrics.put("curvefs.s3.download.busy.seconds", busy);
+    return findings(job(COMMAND, ServiceTier.STORE, 4, 9, 1));
+  }
+
+  @Test
+  void more_readers_are_not_advised_on_a_saturated_link() {
+    assertThat(findingsOfDownloads(20e6, 40, 30, 10))
+        .as("shared")
+        .containsExactly("saturated_link");
+    assertThat(findingsOfDownloads(20e6, 40, 10, 10))
+        .as("queued")
+        .containsExactly("saturated_link");
+    assertThat(findingsOfDownloads(20e6, 0, 80, 10))
+        .as("unfinished")
+        .containsExactly("saturated_link");
+  }
+
+  @Test
+  void latency_and_the_limit_of_one_connection_are_not_a_saturated_link() {
+    assertThat(findingsOfDownloads(20e6, 40, 10, 6)).as("gaps").containsExactly("few_readers");
+    assertThat(findingsOfDownloads(2e8, 300, 50, 10)).as("latency").containsExactly("few_readers");
+    assertThat(findingsOfDownloads(3e9, 40, 35, 10)).as("fast").containsExactly("few_readers");
+    assertThat(findingsOfDownloads(20e6, 10, 9, 9)).as("serial").containsExactly("few_readers");
+  }
+
+  @Test
+  void bursts_wait_for_the_download_limit_although_their_mean_rate_is_lower() {
+    settings.put("download_limit", "4000000");
+    metrics.put("curvefs.s3.download.limit.wait.seconds", 30.0);
+    assertThat(findingsOfDownloads(20e6, 6, 1, 1)).containsExactly("download_limit");
+  }
+
+  private static JobActivity locking(Map<ServiceTier, TierUsage> tiers, double wait, double lock) {
+    return new JobActivity(
+        COMMAND, tiers, wait, 0, 1, new ThreadTimes(wait, 0, 0, lock), UNLIMITED);
+  }
+
+  @Test
+  void a_job_that_waits_for_a_lock_is_neither_idle_nor_stalled() {
+    DoctorReport report = diagnoseBetween(20, locking(Map.of(), 0, 9.5), 20);
+    assertThat(report.verdict()).isEqualTo(Verdict.STORAGE_BOUND);
+    assertThat(report.findings()).extracting(Finding::id).containsExactly("lock_waits");
+    assertThat(report.findings().get(0).evidence()).contains("95 % of the time");
+  }
+
+  @Test
+  void lock_waits_hide_only_the_tiers_that_hardly_matter() {
+    Map<ServiceTier, TierUsage> store = waitingFor(ServiceTier.STORE).tiers();
+    assertThat(findings(locking(store, 0.4, 9.5))).containsExactly("lock_waits");
+    assertThat(findings(locking(store, 5, 4))).containsExactly("lock_waits", "few_readers");
+    assertThat(findings(locking(store, 9, 0.5))).containsExactly("few_readers");
+  }
+
   @Test
   void cached_epochs_do_not_hide_the_download_limit() {
     metrics.put("curvefs.s3.bytes.received", 10e6);

@@ -17,6 +17,7 @@ import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
 import org.assertj.core.api.ListAssert;
@@ -101,6 +102,7 @@ class DoctorScenariosTest {
   @AfterEach
   void stopThrottling() {
     store.limitRequests(Integer.MAX_VALUE);
+    store.limitDownlink(0);
   }
 
   private static String train(String options) {
@@ -235,6 +237,56 @@ class DoctorScenariosTest {
     store.limitRequests(40);
     doctor(shared, train("--workers 8"))
         .assertStorageBound("The object store is throttling requests", "503", "warmup");
+  }
+
+  @Test
+  @Tag("long")
+  void more_readers_are_not_advised_on_a_link_of_2_mb_per_second() {
+    store.delay(Duration.ofMillis(30));
+    store.limitDownlink(2_000_000);
+    for (int workers : List.of(4, 16)) {
+      shared.dropCaches();
+      doctor(shared, train("--workers " + workers))
+          .assertStorageBound("The link to the object store is saturated", "warmup add");
+    }
+  }
+
+  @Test
+  @Tag("long")
+  void more_readers_are_not_advised_at_the_download_limit() {
+    store.delay(Duration.ofMillis(30));
+    Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=0", "download_limit=2M");
+    doctor(mount, train("--workers 4"))
+        .assertStorageBound("The mount is at its download limit", "download_limit");
+    assertThat(mount.counted("curvefs.s3.download.limit.wait.seconds")).isPositive();
+    mount.unmount();
+  }
+
+  @Test
+  @Tag("long")
+  void a_lock_that_is_held_on_another_mount_is_reported_without_its_file_or_holder() {
+    Mount holder = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=0");
+    String blocking = "sh -c 'flock --timeout 5 private-name true; true'";
+    String polling =
+        """
+        python3 -IS -c '
+        import contextlib, fcntl, time
+        file = open("private-name")
+        for _ in range(25):
+            with contextlib.suppress(BlockingIOError):
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            time.sleep(0.1)'""";
+    for (String job : List.of(blocking, polling)) {
+      Report report =
+          Report.printed(
+              Shell.tryBash(
+                  shared.root(),
+                  "exec 8>> %s && flock 8 && %s doctor images -- %s 8>&-"
+                      .formatted(holder.path("private-name"), Checkout.CURVEFS, job)));
+      report.assertStorageBound("The job waits for file locks", "flock or fcntl");
+      assertThat(report.text()).doesNotContain("private-name", holder.root().toString());
+    }
+    holder.unmount();
   }
 
   @Test

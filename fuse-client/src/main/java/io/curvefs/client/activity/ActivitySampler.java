@@ -52,7 +52,7 @@ public final class ActivitySampler {
     return new MountActivity(
         (double) (now - startNanos) / 1e9,
         values,
-        settings,
+        settingsFor(viewer),
         memcachedDown.get().stream().limit(SERVERS_MAX).toList(),
         accounting.processes.ownLimit(cgroups),
         TierUsage.byTier(accounting.jobs::total),
@@ -70,6 +70,15 @@ public final class ActivitySampler {
             .toList());
   }
 
+  /** The cache directory may be a private path of the mount's user. */
+  private Map<String, String> settingsFor(ProcessTable.Entry viewer) {
+    Map<String, String> visible = new HashMap<>(settings);
+    if (!accounting.processes.isRootOrOwner(viewer.job().uid())) {
+      visible.replace("cache_dir", "the disk cache");
+    }
+    return visible;
+  }
+
   /** Adds the times of the visible threads to their jobs, and returns those that are alive. */
   private synchronized Map<JobCounters, List<CallerThread>> collectThreadTimes(
       ProcessTable.Entry viewer, long now) {
@@ -85,7 +94,11 @@ public final class ActivitySampler {
                 ? Optional.of(ThreadTimes.NONE)
                 : accounting.processes.times(thread.id);
         ThreadTimes total =
-            new ThreadTimes(thread.busy.seconds(accounting.nanoTime), 0, 0)
+            new ThreadTimes(
+                    thread.busy.seconds(accounting.nanoTime),
+                    0,
+                    0,
+                    thread.locks.seconds(accounting.nanoTime))
                 .plus(cpu.orElse(ThreadTimes.NONE));
         job.threadTimes = job.threadTimes.plus(total.since(thread.collected));
         thread.collected = total;
@@ -108,7 +121,7 @@ public final class ActivitySampler {
   }
 
   private static boolean wasActive(CallerThread thread, long sinceNanos) {
-    return thread.busy.inFlight() > 0 || thread.usedNanos - sinceNanos >= 0;
+    return thread.isWaiting() || thread.usedNanos - sinceNanos >= 0;
   }
 
   private JobActivity activity(JobCounters job, List<CallerThread> threads, long now) {

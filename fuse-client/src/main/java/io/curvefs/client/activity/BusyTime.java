@@ -5,8 +5,8 @@ import java.util.function.LongSupplier;
 
 /** Measures the time during which at least one request is in flight. Thread-safe and lock-free. */
 final class BusyTime {
-  /** Enough for every request thread. The other bits hold 35 years. */
-  private static final int COUNT_BITS = 13;
+  /** Enough for every request thread or lock waiter. The other bits hold 17 years. */
+  private static final int COUNT_BITS = 14;
 
   private static final long COUNT_MASK = (1 << COUNT_BITS) - 1;
 

@@ -14,6 +14,7 @@ final class CallerThread {
 
   final int id;
   final BusyTime busy = new BusyTime();
+  final LockWaitTime locks = new LockWaitTime();
 
   /** The part of the thread's times that its job has received, or that precedes its requests. */
   volatile ThreadTimes collected;
@@ -26,5 +27,10 @@ final class CallerThread {
     this.assignment = assignment;
     this.collected = assignment.process().times();
     this.usedNanos = assignment.nanos();
+  }
+
+  /** Whether the thread waits for a request or for a file lock. */
+  boolean isWaiting() {
+    return busy.inFlight() > 0 || locks.blocked.inFlight() > 0;
   }
 }

@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -92,6 +93,28 @@ public final class JobAccounting {
       job.busy.begin(now);
     }
 
+    /** Counts the caller as waiting for a file lock until the request has been answered. */
+    public void waitsForLock(CompletableFuture<?> answered) {
+      CallerThread waiter = caller;
+      if (waiter != null) {
+        waiter.locks.blocked.begin(nanoTime.getAsLong());
+        var unused =
+            answered.whenComplete(
+                (result, failure) -> {
+                  long now = nanoTime.getAsLong();
+                  waiter.usedNanos = now;
+                  waiter.locks.blocked.end(now);
+                });
+      }
+    }
+
+    /** Records that the request, a non-blocking attempt to lock a file, is denied. */
+    public void lockDenied(long inode) {
+      if (caller != null) {
+        caller.locks.denied(inode, nanoTime.getAsLong());
+      }
+    }
+
     /** Ends the request, if one has begun. */
     public void end(long now) {
       if (caller != null && job != null) {
@@ -133,7 +156,7 @@ public final class JobAccounting {
       return known;
     }
     if (threads.size() >= THREADS_MAX) {
-      threads.values().removeIf(thread -> thread.busy.inFlight() == 0);
+      threads.values().removeIf(thread -> !thread.isWaiting());
     }
     return threads.computeIfAbsent(key, same -> new CallerThread(id, assignment));
   }

@@ -100,6 +100,11 @@ final class ProcessTable {
         new ThreadTimes(0, Double.parseDouble(nanos[0]) / 1e9, Double.parseDouble(nanos[1]) / 1e9));
   }
 
+  /** Whether a user is root or runs the mount. */
+  boolean isRootOrOwner(long uid) {
+    return uid == 0 || ProcFiles.field(read("self", "status"), "Uid").contains(Long.toString(uid));
+  }
+
   CpuLimit ownLimit(CpuCgroups cgroups) {
     return cgroups.limit(read("self", "cgroup"), allowedCores(read("self", "status")));
   }

@@ -117,8 +117,13 @@ final class ThrottledObjectStore implements ObjectStore {
   }
 
   private void admitDownload(String key, int bytes) throws ObjectStoreException {
+    if (downloads.isUnlimited()) {
+      return;
+    }
+    long begun = System.nanoTime();
     try {
       downloads.admit(bytes);
+      store.metrics().waitedForDownloadLimit(System.nanoTime() - begun);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw ObjectStoreException.interrupted("reading '" + key + "'", e);

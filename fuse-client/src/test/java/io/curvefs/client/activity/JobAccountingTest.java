@@ -10,6 +10,7 @@ import io.curvefs.runtime.metrics.JobLoads;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -21,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import java.util.zip.GZIPInputStream;
+import java.util.zip.GZIPOutputStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -97,6 +99,52 @@ class JobAccountingTest {
     process(10, 1, "8:pids:/\n" + cgroup);
     request(-1, 10); // as on a mount with idmap
     assertThat(seenBy(0, ROOT_SHELL)).containsExactly("7 " + label);
+  }
+
+  private double lockSeconds() throws IOException {
+    return MountActivity.decode(sample().encode()).jobs().get(0).threadTimes().lockSeconds();
+  }
+
+  @Test
+  void a_blocked_lock_request_counts_until_it_is_answered() throws IOException {
+    process(10, 1, "0::/");
+    write("10/schedstat", "0 0 0");
+    CompletableFuture<Boolean> answered = new CompletableFuture<>();
+    JobAccounting.Recorder request = begin(7, 10);
+    request.waitsForLock(answered);
+    request.end(clock.get());
+
+    clock.addAndGet(300 * SECOND);
+    assertThat(Math.round(lockSeconds())).isEqualTo(300);
+    assertThat(sample().jobs().get(0).threads()).isEqualTo(1);
+    assertThat(sample().inFlight()).isZero();
+    answered.complete(true);
+    clock.addAndGet(10 * SECOND);
+    assertThat(Math.round(lockSeconds())).isEqualTo(300);
+  }
+
+  @Test
+  void only_repeated_attempts_to_lock_one_file_count_as_a_wait() throws IOException {
+    process(10, 1, "0::/");
+    long[][] secondsAndInodes = {{0, 5}, {1, 5}, {1, 5}, {1, 6}, {5, 6}};
+    for (long[] attempt : secondsAndInodes) {
+      clock.addAndGet(attempt[0] * SECOND);
+      JobAccounting.Recorder request = begin(7, 10);
+      request.lockDenied(attempt[1]);
+      request.end(clock.get());
+    }
+    assertThat(lockSeconds()).isEqualTo(2);
+  }
+
+  @Test
+  void only_root_and_the_user_of_the_mount_see_its_cache_directory() throws IOException {
+    write("self/status", "Uid:\t8\t8\t8\t8");
+    ActivitySampler withCache =
+        new ActivitySampler(accounting, Map::of, Map.of("cache_dir", "/private"), List::of);
+    assertThat(
+            Stream.of(0, 8, 7)
+                .map(uid -> withCache.sample(uid, ROOT_SHELL, false).settings().get("cache_dir")))
+        .containsExactly("/private", "/private", "the disk cache");
   }
 
   @Test
@@ -376,10 +424,8 @@ class JobAccountingTest {
             key,
             List.of(JobActivity.idle(key)));
     assertThat(MountActivity.decode(sample.encode())).isEqualTo(sample);
-    assertThat(new GZIPInputStream(new ByteArrayInputStream(sample.encode())))
-        .asString(StandardCharsets.UTF_8)
-        .isEqualToIgnoringWhitespace(
-            """
+    String frozen =
+        """
             {"uptimeSeconds":1.0,"metrics":{"m":"NaN"},"settings":{"ro":"true"},"memcachedDown":["h:1"],
              "cpu":{"allowedCores":0,"cgroup":"","quotaCores":0.0,"periods":0,"throttledPeriods":0,
                     "throttledSeconds":0.0},
@@ -387,9 +433,26 @@ class JobAccountingTest {
              "caller":{"uid":7,"sandbox":"pod a","slurmJob":"42","watcher":9},
              "jobs":[{"key":{"uid":7,"sandbox":"pod a","slurmJob":"42","watcher":9},
                       "tiers":{},"busySeconds":0.0,"inFlight":0,"threads":0,
-                      "threadTimes":{"waitSeconds":0.0,"cpuSeconds":0.0,"runQueueSeconds":0.0},
+                      "threadTimes":{"waitSeconds":0.0,"cpuSeconds":0.0,"runQueueSeconds":0.0,"lockSeconds":0.0},
                       "cpu":{"allowedCores":0,"cgroup":"","quotaCores":0.0,"periods":0,
                              "throttledPeriods":0,"throttledSeconds":0.0}}]}
-            """);
+            """;
+    assertThat(new GZIPInputStream(new ByteArrayInputStream(sample.encode())))
+        .asString(StandardCharsets.UTF_8)
+        .isEqualToIgnoringWhitespace(frozen);
+    assertThat(decode(frozen.replace(",\"lockSeconds\":0.0", "")))
+        .as("release 0.4")
+        .isEqualTo(sample);
+    assertThat(decode(frozen.replace("lockSeconds", "unknown")))
+        .as("a later release")
+        .isEqualTo(sample);
+  }
+
+  private static MountActivity decode(String json) throws IOException {
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    try (GZIPOutputStream gzip = new GZIPOutputStream(bytes)) {
+      gzip.write(json.getBytes(StandardCharsets.UTF_8));
+    }
+    return MountActivity.decode(bytes.toByteArray());
   }
 }

@@ -104,6 +104,7 @@ record S3GetBodyReader(
       requireExpected(response);
     }
     UnitChecksums crc = new UnitChecksums();
+    metrics.downloads().begin();
     try {
       if (ignoresRange) {
         skipToOffset(response);
@@ -114,6 +115,8 @@ record S3GetBodyReader(
       }
     } catch (EOFException e) {
       throw new DamagedBodyException("its body ends early", e);
+    } finally {
+      metrics.downloads().end();
     }
     if (verifiesChecksum()) {
       requireSame(response.header(BodyChecksum.HEADER), crc);

@@ -94,6 +94,8 @@ public final class HttpFaultProxy implements AutoCloseable {
   private int forwarded;
   private long uplinkBytesPerSecond = Long.MAX_VALUE;
   private long uplinkFreeNanos = System.nanoTime();
+  private long downlinkBytesPerSecond;
+  private long downlinkFreeNanos = System.nanoTime();
   private long requestIntervalNanos;
   private long nextRequestNanos = System.nanoTime();
   private volatile Duration latency = Duration.ZERO;
@@ -128,6 +130,11 @@ public final class HttpFaultProxy implements AutoCloseable {
   /** Makes all requests together share a line to the upstream. */
   public synchronized void limitUplink(long bytesPerSecond) {
     uplinkBytesPerSecond = bytesPerSecond;
+  }
+
+  /** Makes all responses share a link of this bandwidth; 0 removes the limit. */
+  public synchronized void limitDownlink(long bytesPerSecond) {
+    downlinkBytesPerSecond = bytesPerSecond;
   }
 
   /** Answers 503 to the requests that exceed a rate, as a throttling store does. */
@@ -258,12 +265,28 @@ public final class HttpFaultProxy implements AutoCloseable {
     return uplinkFreeNanos;
   }
 
+  private synchronized boolean isDownlinkLimited() {
+    return downlinkBytesPerSecond > 0;
+  }
+
+  /** Returns the time at which the next bytes of a response have crossed the link. */
+  private synchronized long downlinkArrivalNanos(int bytes) {
+    long passing = isDownlinkLimited() ? (long) (bytes * 1e9 / downlinkBytesPerSecond) : 0;
+    downlinkFreeNanos = Math.max(downlinkFreeNanos, System.nanoTime()) + passing;
+    return downlinkFreeNanos;
+  }
+
   private void reply(Socket client, byte[] response, Fault hit) throws IOException {
     OutputStream out = client.getOutputStream();
     int start = bodyStart(response);
     int middle = start + (response.length - start) / 2;
     if (hit == null) {
-      out.write(response);
+      int piece = isDownlinkLimited() ? PIECE_BYTES / 4 : response.length;
+      for (int at = 0; at < response.length; at += piece) {
+        int length = Math.min(piece, response.length - at);
+        LockSupport.parkNanos(downlinkArrivalNanos(length) - System.nanoTime());
+        out.write(response, at, length);
+      }
       return;
     }
     switch (hit) {

@@ -2,11 +2,14 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.vfs.FileLocks;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * Maps FUSE lock requests to VFS calls. Without these callbacks the kernel manages locks locally.
@@ -32,8 +35,11 @@ final class FuseLockCallbacks {
   private final FileLocks locks;
   private final FuseReplies replies;
   private final InFlightFuseRequests inFlight;
+  private final FuseMetrics metrics;
 
-  FuseLockCallbacks(FileLocks locks, FuseReplies replies, InFlightFuseRequests inFlight) {
+  FuseLockCallbacks(
+      FileLocks locks, FuseReplies replies, InFlightFuseRequests inFlight, FuseMetrics metrics) {
+    this.metrics = metrics;
     this.inFlight = inFlight;
     this.locks = locks;
     this.replies = replies;
@@ -75,6 +81,7 @@ final class FuseLockCallbacks {
     set(
         FuseOperation.SETLK,
         request,
+        inode,
         FuseReplies.handle(fileInfo),
         read(fileInfo, lock),
         (int) waits != 0);
@@ -97,14 +104,17 @@ final class FuseLockCallbacks {
     set(
         FuseOperation.FLOCK,
         request,
+        inode,
         FuseReplies.handle(fileInfo),
         lock,
         (operation & LOCK_NB) == 0);
   }
 
-  private void set(FuseOperation place, long request, long handle, FileLock lock, boolean waits)
+  private void set(
+      FuseOperation place, long request, long inode, long handle, FileLock lock, boolean waits)
       throws IOException {
     InFlightFuseRequests.InFlightRequest pending = inFlight.defer();
+    CompletableFuture<Boolean> answered = new CompletableFuture<>();
     FileLocks.LockWaiter waiter =
         new FileLocks.LockWaiter() {
           @Override
@@ -114,12 +124,14 @@ final class FuseLockCallbacks {
 
           @Override
           public void granted() {
+            answered.complete(true);
             replies.done(request);
             pending.end();
           }
 
           @Override
           public void failed(Exception why) {
+            answered.complete(false);
             replies.error(request, ErrnoMapper.of(place, why));
             pending.end();
           }
@@ -127,10 +139,16 @@ final class FuseLockCallbacks {
     try {
       if (waits) {
         locks.await(handle, lock, waiter);
+        if (!answered.isDone()) {
+          metrics.waitsForLock(answered);
+        }
       } else {
         locks.set(handle, lock, waiter);
       }
     } catch (IOException | RuntimeException e) {
+      if (e instanceof ErrorCodeException why && why.errorCode() == ErrorCode.EAGAIN) {
+        metrics.lockDenied(inode);
+      }
       pending.end();
       throw e;
     }

@@ -10,6 +10,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.util.EnumMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -107,6 +108,15 @@ final class FuseMetrics {
       own.job.end(now);
       timer.record(now - own.startNanos, TimeUnit.NANOSECONDS);
     }
+  }
+
+  /** Charges the time until this thread's request is answered to its caller, as a lock wait. */
+  void waitsForLock(CompletableFuture<?> answered) {
+    running.get().job.waitsForLock(answered);
+  }
+
+  void lockDenied(long inode) {
+    running.get().job.lockDenied(inode);
   }
 
   void read(long bytes) {

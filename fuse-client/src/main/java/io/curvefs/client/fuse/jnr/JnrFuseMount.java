@@ -147,7 +147,7 @@ public final class JnrFuseMount {
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
       vfs.locks().setPageInvalidator(inode -> kernel.dropPages(inode.value()));
-      new FuseLockCallbacks(vfs.locks(), replies, inFlight).install(callbacks);
+      new FuseLockCallbacks(vfs.locks(), replies, inFlight, metrics).install(callbacks);
     }
     new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
     new FuseXattrHandlers(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
