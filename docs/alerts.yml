@@ -64,6 +64,24 @@ groups:
 
   - name: curvefs-mounts
     rules:
+      - alert: CurveFSMountDisconnected
+        expr: curvefs_meta_heartbeat_age_seconds > 60
+        labels: {severity: critical}
+        annotations:
+          summary: 'The mount {{ $labels.mount_point }} at {{ $labels.instance }} has lost the metaservers'
+          description: Its applications hang or get errors. The mount's log says whether the metaservers are unreachable, have new addresses or reject its token.
+
+      # A scrape cannot tell a dead mount from one that was unmounted: remove the target of a mount that has ended.
+      - alert: CurveFSMountDown
+        expr: |
+          up == 0 and on (job, instance) last_over_time(curvefs_info{mount_point!=""}[1d])
+          or curvefs_csi_mount_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mount at {{ $labels.instance }} is not responding{{ with $labels.volume }}: volume {{ . }}{{ end }}'
+          description: Check the host and the mount's log, and mount again if its process has ended.
+
       - alert: CurveFSStoreAway
         expr: curvefs_s3_outage_seconds > 30
         labels: {severity: critical}

@@ -65,6 +65,48 @@ tests:
               summary: "The metaserver at s1 is not responding"
               description: "Restart it, and check its log for why it stopped."
 
+  - name: a mount without heartbeats fires; an election and a short outage do not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_meta_heartbeat_age_seconds{instance="lost",mount_point="/mnt"}', values: '2 2 30+60x5'}
+      - {series: 'curvefs_meta_heartbeat_age_seconds{instance="election",mount_point="/mnt"}', values: '2 12 45 12 2x4'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CurveFSMountDisconnected, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CurveFSMountDisconnected
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: 'lost', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The mount /mnt at lost has lost the metaservers"
+              description: "Its applications hang or get errors. The mount's log says whether the metaservers are unreachable, have new addresses or reject its token."
+
+  - name: a dead mount fires, also in Kubernetes; a restart, a removed target and a metaserver do not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="c",instance="dead"}', values: '1 1 0x60'}
+      - {series: 'curvefs_info{job="c",instance="dead",mount_point="/mnt"}', values: '1 1 stale'}
+      - {series: 'up{job="c",instance="restarted"}', values: '1 1 0 0 1x58'}
+      - {series: 'curvefs_info{job="c",instance="restarted",mount_point="/mnt"}', values: '1 1 stale _ 1x58'}
+      - {series: 'up{job="c",instance="removed"}', values: '1 1 0 stale'}
+      - {series: 'curvefs_info{job="c",instance="removed",mount_point="/mnt"}', values: '1 1 stale'}
+      - {series: 'up{job="c",instance="s1"}', values: '1 1 0x60'}
+      - {series: 'curvefs_info{job="c",instance="s1",server_id="1"}', values: '1 1 stale'}
+      - {series: 'curvefs_csi_mount_up{job="c",instance="node",volume="a"}', values: '1 1 0x60'}
+      - {series: 'curvefs_csi_mount_up{job="c",instance="node",volume="b"}', values: '1x62'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CurveFSMountDown, exp_alerts: []}
+      - eval_time: 60m
+        alertname: CurveFSMountDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'dead'}
+            exp_annotations:
+              summary: "A mount at dead is not responding"
+              description: "Check the host and the mount's log, and mount again if its process has ended."
+          - exp_labels: {severity: warning, job: 'c', instance: 'node', volume: 'a'}
+            exp_annotations:
+              summary: "A mount at node is not responding: volume a"
+              description: "Check the host and the mount's log, and mount again if its process has ended."
+
   - name: a disk that is nearly full, or will be within a day, is told; one that stays as it is is not
     interval: 1m
     input_series:

@@ -56,6 +56,9 @@ class MetricsTest {
 
   private static final Pattern METRIC = Pattern.compile("\\b(?:curvefs|process)_[a-z0-9_]+");
 
+  /** The tests that need the periodic usage metrics run late, so that they hardly wait. */
+  private static final int AFTER_USAGE_REFRESH = Order.DEFAULT + 1;
+
   private static Cluster cluster;
   private static Mount mount;
 
@@ -88,6 +91,47 @@ class MetricsTest {
         """);
     mount.dropCaches();
     Shell.bash(mount.root(), "cat block > /dev/null");
+    Files.createDirectory(mount.path("private-name"));
+    Shell.run("truncate", "-s", "1000", mount.path("private-name/file")).ok();
+    cluster.run(List.of("quota", "set", mount.fileSystem(), "/private-name", "--bytes", "1M")).ok();
+  }
+
+  /** Waits for the refresh of the usage metrics that includes the quota. */
+  private static Map<String, Double> usage() {
+    Map<String, Double> usage = new TreeMap<>();
+    String label = "{file_system=\"" + mount.fileSystem() + "\"";
+    Await.until(
+        "the usage of the quota",
+        Duration.ofSeconds(60),
+        () -> {
+          Scrape.of(cluster.metrics(1))
+              .samples()
+              .forEach(
+                  (series, value) -> {
+                    if (series.contains(label)) {
+                      usage.put(series.replace(label, "").replaceFirst(",server_id=.*", ""), value);
+                    }
+                  });
+          return usage.containsKey("curvefs_quota_used_bytes" + quotaLabel())
+              && usage.get("curvefs_quota_used_bytes" + quotaLabel()) > 0;
+        });
+    return usage;
+  }
+
+  private static String quotaLabel() throws IOException {
+    return ",inode=\"" + Files.getAttribute(mount.path("private-name"), "unix:ino") + "\"";
+  }
+
+  @Test
+  @Order(AFTER_USAGE_REFRESH)
+  void a_metaserver_exports_usage_by_file_system_and_quota_without_paths() throws IOException {
+    assertThat(usage())
+        .containsEntry("curvefs_fs_used_bytes", BLOCK + 1000.0)
+        .containsEntry("curvefs_fs_quotas", 1.0)
+        .containsEntry("curvefs_quota_used_bytes" + quotaLabel(), 1000.0)
+        .containsEntry("curvefs_quota_used_inodes" + quotaLabel(), 1.0)
+        .containsEntry("curvefs_quota_limit_bytes" + quotaLabel(), 1048576.0);
+    assertThat(page(cluster.metrics(1))).doesNotContain("private-name");
   }
 
   @AfterAll
@@ -197,7 +241,9 @@ class MetricsTest {
   }
 
   @Test
+  @Order(AFTER_USAGE_REFRESH)
   void every_metric_has_a_help_text() throws IOException {
+    assertThat(usage()).isNotEmpty();
     for (URI endpoint : List.of(endpoint(mount), endpoint(other), cluster.metrics(1))) {
       Set<String> families = Scrape.of(endpoint).families().keySet();
       String page = page(endpoint);
@@ -223,6 +269,7 @@ class MetricsTest {
   void the_alerts_ask_only_for_what_is_there() throws IOException {
     Set<String> there = new TreeSet<>(mountMetrics().seriesNames());
     there.addAll(serverMetrics().seriesNames());
+    there.add("curvefs_csi_mount_up"); // only a Kubernetes mounter serves it
 
     assertThat(
             METRIC
@@ -302,7 +349,9 @@ class MetricsTest {
 
   @Test
   @OnBuckets("it asks one on a volume beside")
+  @Order(AFTER_USAGE_REFRESH)
   void every_metric_is_documented_and_every_documented_one_is_there() throws IOException {
+    assertThat(usage()).isNotEmpty();
     Set<String> documented = new TreeSet<>();
     Matcher rows =
         DOCUMENTED.matcher(Files.readString(Checkout.HOME.resolve("docs/reference/metrics.md")));
@@ -318,7 +367,9 @@ class MetricsTest {
 
   @Test
   @OnBuckets("its panels show S3 requests too")
+  @Order(AFTER_USAGE_REFRESH)
   void the_dashboard_asks_only_for_what_is_there() throws IOException {
+    assertThat(usage()).isNotEmpty();
     Path file = Checkout.HOME.resolve("docs/grafana-dashboard.json");
     JsonNode dashboard = JsonMapper.shared().readTree(Files.readString(file));
     List<String> queries = new ArrayList<>();

@@ -15,9 +15,11 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.Python;
+import io.curvefs.e2e.fixture.Scrape;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -57,7 +59,7 @@ class CrashTest {
             List.of(
                 "--session-lease-millis=" + SESSION_LEASE_MILLIS, "--metadata-lease-millis=5000"));
     cluster.createFileSystem("crashes", Cluster.NO_SMALL_WRITES);
-    mount = cluster.unmounted("crashes");
+    mount = cluster.unmounted("crashes", "metrics=127.0.0.1:0");
     impatient = cluster.unmounted("crashes", "meta_timeout=3", "s3_timeout=5");
   }
 
@@ -174,11 +176,27 @@ class CrashTest {
   void a_mount_goes_on_when_its_metaserver_comes_back() throws Exception {
     Writer writer = new Writer("goes-on");
     writer.await(10);
+    URI metrics =
+        URI.create(
+            "http://127.0.0.1:" + Math.round(mount.counted("curvefs.metrics.port")) + "/metrics");
     cluster.metaserver(1).kill();
-    cluster.startMetaserver(1);
+    try {
+      Await.until("missed heartbeats", Duration.ofSeconds(60), () -> heartbeatAge(metrics) > 3);
+    } finally {
+      cluster.startMetaserver(1);
+    }
+    Await.until("a heartbeat", Duration.ofSeconds(60), () -> heartbeatAge(metrics) < 3);
     writer.await(10);
     writer.stop();
     writer.checkAll();
+  }
+
+  private static double heartbeatAge(URI metrics) {
+    return Scrape.of(metrics).samples().entrySet().stream()
+        .filter(sample -> sample.getKey().startsWith("curvefs_meta_heartbeat_age_seconds{"))
+        .findAny()
+        .orElseThrow()
+        .getValue();
   }
 
   @Test

@@ -246,6 +246,11 @@ public final class MetaClient implements AutoCloseable {
     return reclaimer;
   }
 
+  /** Returns the age of the last heartbeat that the coordinator acknowledged. Never waits. */
+  public double heartbeatAgeSeconds() {
+    return sessions.heartbeatAgeSeconds();
+  }
+
   /** Whether there is a session whose lease is certain to be valid now. */
   public boolean hasSession() {
     return sessions.currentNow() != null;

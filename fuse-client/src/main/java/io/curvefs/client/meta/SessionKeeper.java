@@ -79,6 +79,9 @@ final class SessionKeeper implements AutoCloseable {
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
 
+  /** The {@link LeaseClock} time at which a session was last opened or renewed. */
+  private volatile long renewedAt = LeaseClock.nanos();
+
   /** Held while the routing is replaced, not while it is requested. */
   private final Object refreshing = new Object();
 
@@ -119,6 +122,7 @@ final class SessionKeeper implements AutoCloseable {
     /** Extends the lease, counting from the time the acknowledged heartbeat was sent. */
     private void renewed(long sentAt) {
       leaseEnd = sentAt + (long) (lease.toNanos() * USABLE_LEASE_FRACTION);
+      renewedAt = sentAt;
     }
 
     boolean isCurrent() {
@@ -328,6 +332,12 @@ final class SessionKeeper implements AutoCloseable {
       }
     }
     return current;
+  }
+
+  /** Returns the age of the last acknowledged heartbeat. Never waits. */
+  double heartbeatAgeSeconds() {
+    long since = renewedAt;
+    return (double) (LeaseClock.nanos() - since) / 1e9;
   }
 
   /** Returns the current session without waiting, or null if there is none. */

@@ -13,6 +13,7 @@ import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.SmallWritePolicy;
 import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -62,6 +63,10 @@ final class MountMetricsRegistrar {
     ProcessMeters.register(registry);
   }
 
+  void register(MetaClient meta) {
+    gauge("curvefs.meta.heartbeat.age.seconds", meta::heartbeatAgeSeconds);
+  }
+
   /** Registers the write-back metrics, which are all 0 without a journal. */
   void register(UploadBacklog backlog, WritebackOptions options) {
     Function<ToDoubleFunction<WriteBackBacklogStats>, DoubleSupplier> staged =
@@ -94,6 +99,9 @@ final class MountMetricsRegistrar {
     gauge("curvefs.s3.outage.seconds", objects::outageSeconds);
     counter("curvefs.s3.bytes.sent", () -> objects.snapshot().bytesSent());
     counter("curvefs.s3.bytes.received", () -> objects.snapshot().bytesReceived());
+    counter("curvefs.s3.download.seconds", objects.downloads()::totalSeconds);
+    counter("curvefs.s3.download.busy.seconds", objects.downloads()::busySeconds);
+    counter("curvefs.s3.download.limit.wait.seconds", objects::downloadLimitWaitSeconds);
   }
 
   private void requests(ObjectStoreMetrics objects, Verb verb, ToLongFunction<Snapshot> requests) {

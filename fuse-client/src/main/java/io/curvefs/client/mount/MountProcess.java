@@ -238,6 +238,7 @@ public final class MountProcess implements AutoCloseable {
       vfs.setOpenListener(warmup);
       path.register(registry);
       MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
+      statistics.register(meta);
       statistics.register(writeBuffer, vfs, accessLog);
       statistics.register(data.backlog(), options.writeback());
       statistics.register(data.siblings().directories());

@@ -28,6 +28,7 @@ final class MetricHelpTexts {
       curvefs.fuse.opens.local Opens whose reads the kernel serves directly from the disk cache.
       curvefs.meta.requests Requests to the metaservers; a retried request counts once.
       curvefs.meta.answers Latency of metaserver requests, including retries.
+      curvefs.meta.heartbeat.age.seconds Age of the last heartbeat that the metaservers acknowledged.
       curvefs.s3.requests Requests sent to the object store, including retries.
       curvefs.s3.answers Latency of completed object store attempts, successful or not.
       curvefs.s3.reissued GETs that took far longer than their peers and were sent again.
@@ -38,6 +39,9 @@ final class MetricHelpTexts {
       curvefs.s3.outage.seconds Duration of the current object store outage; 0 if there is none.
       curvefs.s3.bytes.sent Bytes of objects sent to the store, each attempt counted in full.
       curvefs.s3.bytes.received Bytes of objects received from the store.
+      curvefs.s3.download.seconds Total time spent receiving the bodies of GETs.
+      curvefs.s3.download.busy.seconds Time in which the body of at least one GET was arriving.
+      curvefs.s3.download.limit.wait.seconds Total time that GETs waited for download_limit.
       curvefs.cache.hits Reads that a tier of the block cache served.
       curvefs.cache.misses Reads that a tier of the block cache could not serve.
       curvefs.cache.bytes.served Bytes served by a tier.
@@ -133,6 +137,16 @@ final class MetricHelpTexts {
       curvefs.space.used.bytes Space on volumes used by files; leader only.
       curvefs.space.reserved.bytes Space on volumes that mounts have reserved; leader only.
       curvefs.space.quarantined.bytes Freed space on volumes that is quarantined before reuse; leader only.
+      curvefs.fs.used.bytes Length of the files of a file system, including the trash.
+      curvefs.fs.used.inodes Inodes of a file system, including the trash.
+      curvefs.fs.trash.bytes Data of the files in the trash.
+      curvefs.fs.trash.inodes Inodes in the trash.
+      curvefs.fs.held.bytes Deleted data of a file system that is held for backups.
+      curvefs.fs.quotas Directories with a quota, including those that have no series.
+      curvefs.quota.used.bytes Bytes counted against the quota of a directory.
+      curvefs.quota.used.inodes Inodes counted against the quota of a directory.
+      curvefs.quota.limit.bytes Limit of a quota on bytes; 0 if there is none.
+      curvefs.quota.limit.inodes Limit of a quota on inodes; 0 if there is none.
       curvefs.backup.age.seconds Age of the newest backup, or of a file system that has none.
       curvefs.backup.interval.seconds Current time between automatic backups; 0 if they are off.
       curvefs.backup.failures Consecutive failed attempts to write a backup to the bucket.
