@@ -101,6 +101,7 @@ class AuthenticationTest {
     assertThat(Shell.bash(mount.root(), "echo two >> file; cat file")).isEqualTo("one\ntwo\n");
     mount.unmount();
     assertThat(mount.log() + cluster.metaserver(1).log()).doesNotContain("curvefs1_");
+    assertThat(cluster.metaserver(1).log()).contains(": revoke_token id=" + id + ": ok");
   }
 
   @Test

@@ -113,6 +113,7 @@ public record RequestAuthorizer(
   private final class ConnectionAuthorizer implements ConnectionHandler {
     private final InetAddress from;
     private final boolean hasTls;
+    private final AdminRequestLog adminRequests = new AdminRequestLog(System::nanoTime);
 
     /** The caller's identity, which has no grant until the connection has authenticated. */
     private Asker caller;
@@ -152,11 +153,14 @@ public record RequestAuthorizer(
     @Override
     public CompletableFuture<? extends MessageLite> handle(
         RpcMethod method, MessageLite request, Deadline deadline) {
+      CompletableFuture<? extends MessageLite> reply;
       try {
-        return authorizeAndHandle(method, request, deadline);
+        reply = authorizeAndHandle(method, request, deadline);
       } catch (ErrorCodeException e) {
-        return CompletableFuture.failedFuture(e);
+        reply = CompletableFuture.failedFuture(e);
       }
+      adminRequests.watch(caller, request, reply);
+      return reply;
     }
 
     private CompletableFuture<? extends MessageLite> authorizeAndHandle(

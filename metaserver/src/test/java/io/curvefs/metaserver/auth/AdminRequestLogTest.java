@@ -1,0 +1,104 @@
+package io.curvefs.metaserver.auth;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
+import com.google.protobuf.Message;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.Unlink;
+import io.curvefs.runtime.auth.GrantChecks;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
+
+class AdminRequestLogTest {
+  private static final Grant GRANT = Grant.newBuilder().setId(42).build();
+  private static final Asker CALLER =
+      Asker.newBuilder().setGrant(GRANT).setAddress("127.0.0.9").build();
+  private static final CoordinateRequest END_GRACE =
+      CoordinateRequest.newBuilder().setEndGrace(true).build();
+
+  private final Logger logger = (Logger) LoggerFactory.getLogger(AdminRequestLog.class);
+  private final ListAppender<ILoggingEvent> events = new ListAppender<>();
+  private final AtomicLong nanos = new AtomicLong();
+  private final AdminRequestLog log = new AdminRequestLog(nanos::get);
+
+  @BeforeEach
+  void listen() {
+    events.start();
+    logger.setLevel(Level.INFO);
+    logger.addAppender(events);
+  }
+
+  @AfterEach
+  void stopListening() {
+    logger.detachAppender(events);
+    logger.setLevel(null);
+  }
+
+  private void succeed(Message request) {
+    log.watch(CALLER, request, CompletableFuture.completedFuture(""));
+  }
+
+  private void fail(ErrorCode error) {
+    log.watch(
+        CALLER, END_GRACE, CompletableFuture.failedFuture(new ErrorCodeException(error, "secret")));
+  }
+
+  private List<String> lines() {
+    return events.list.stream().map(ILoggingEvent::getFormattedMessage).toList();
+  }
+
+  @Test
+  void a_line_has_the_token_and_address_but_no_secret() {
+    succeed(
+        CoordinateRequest.newBuilder()
+            .setSetBucket(
+                SetBucketRequest.newBuilder()
+                    .setFileSystem("two\nlines")
+                    .setEndpoint("https://user:secret@localhost")
+                    .setAccessKey("secret")
+                    .setSecretKey("secret"))
+            .build());
+
+    assertThat(lines())
+        .containsExactly(
+            GrantChecks.name(GRANT) + " from 127.0.0.9: set_bucket file_system=two?lines: ok");
+  }
+
+  @Test
+  void requests_of_mounts_and_redirected_requests_are_not_logged() {
+    succeed(MutateRequest.newBuilder().setUnlink(Unlink.getDefaultInstance()).build());
+    succeed(
+        CoordinateRequest.newBuilder().setHeartbeat(HeartbeatRequest.getDefaultInstance()).build());
+    fail(ErrorCode.NOT_LEADER);
+    fail(ErrorCode.NOT_GRANTED);
+
+    assertThat(lines()).singleElement().asString().endsWith(": end_grace: NOT_GRANTED");
+  }
+
+  @Test
+  void a_repeated_request_is_logged_once_a_minute() {
+    for (int second = 0; second < 100; second++) {
+      nanos.set(TimeUnit.SECONDS.toNanos(second));
+      succeed(END_GRACE);
+    }
+
+    assertThat(lines()).hasSize(2);
+  }
+}
