@@ -5,17 +5,31 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.PointInTime;
 import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.MountedTrash;
+import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.trash.TrashScope;
+import io.curvefs.client.trash.TrashTotals;
+import io.curvefs.client.tree.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.TrashListing;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -23,6 +37,7 @@ import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -36,7 +51,7 @@ import picocli.CommandLine.Parameters;
       "The trash keeps a file or directory when its last link is removed by rm, rmdir"
           + " or a rename over it. Set the retention period with 'curvefs fs create' or"
           + " 'curvefs fs set' (--trash 7d).",
-      "Paths are relative to the root of the file system. Files in the trash use"
+      "After a file system name, paths are relative to its root. Files in the trash use"
           + " space; when volumes are full, the oldest are purged early."
     },
     synopsisSubcommandLabel = "COMMAND",
@@ -53,13 +68,7 @@ public final class TrashCommand {
   }
 
   private static TrashPathFinder tree(MetaClient meta) throws IOException {
-    String name = meta.fileSystem().getName();
-    if (meta.fileSystem().getTrashSeconds() == 0) {
-      throw new IOException(
-          "'%s' has no trash: 'curvefs fs set %s --trash 7d' enables it for future deletions"
-              .formatted(name, name));
-    }
-    return new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS));
+    return new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS), TrashScope.ALL);
   }
 
   private static String formatTotals(TrashTotals totals) {
@@ -67,91 +76,153 @@ public final class TrashCommand {
         .formatted(totals.files(), ByteSize.text(totals.bytes()), totals.directories());
   }
 
+  /** Whether an argument cannot be the name of a file system. */
+  private static boolean isPath(String argument) {
+    return argument.contains("/") || argument.equals(".") || argument.equals("..");
+  }
+
+  /** Connects with a token. If there is none, the error names the form that needs none. */
+  private static MetaClient connect(MetaServerRequestCommand command, String name, String verb)
+      throws IOException {
+    try {
+      return command.connect(name, "curvefs trash " + verb);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.NO_TOKEN) {
+        throw e;
+      }
+      throw new ErrorCodeException(
+          ErrorCode.NO_TOKEN,
+          "%s; without a token, use 'curvefs trash %s PATH' with a path in a mount, such as ./data"
+              .formatted(e.getMessage(), verb));
+    }
+  }
+
   @Command(
       name = "list",
+      customSynopsis = "curvefs trash list [OPTIONS] (PATH | NAME [PATH])",
       description = {
-        "List deleted entries at or below a path, with deletion time, expiry and size.",
+        "List deleted entries at or below a path: when and by whom they were deleted, their"
+            + " expiry and size.",
+        "With a path in a mount, no token is needed: you see what you deleted, and root sees"
+            + " everything.",
         "A deleted directory's size includes everything deleted inside it; list its path"
             + " to see those entries."
       })
-  static final class ListTrashCommand extends FileSystemArgumentCommand {
+  static final class ListTrashCommand extends MetaServerRequestCommand {
+    private static final String COLUMNS = "%-19s  %-19s %11s %9s  %-7s  %-15s  %-18s  %s%n";
+
+    @Parameters(
+        index = "0",
+        paramLabel = "PATH|NAME",
+        description = "Path in a mount, such as . or ./data, or a file system name.")
+    private String first;
+
     @Parameters(
         index = "1",
         arity = "0..1",
         paramLabel = "PATH",
-        defaultValue = "/",
-        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
-    private String path;
+        description = "After a name: path within the file system. Default: /")
+    private @Nullable String path;
 
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
     private final List<JsonObject> described = new ArrayList<>();
+    private boolean hasHeader;
 
     @Override
     public Integer call() throws IOException {
-      try (MetaClient meta = connect(name, "curvefs trash list")) {
-        long retentionMillis = 1000L * meta.fileSystem().getTrashSeconds();
-        TrashPathFinder tree = tree(meta);
-        if (!json) {
-          System.out.printf(
-              "%-19s  %-19s %11s %9s  %s%n", "REMOVED", "KEPT UNTIL", "SIZE", "FILES", "PATH");
+      if (isPath(first)) {
+        listInMount();
+      } else {
+        try (MetaClient meta = TrashCommand.connect(this, first, "list")) {
+          tree(meta)
+              .list(
+                  bytes(path == null ? "/" : path),
+                  (found, line) -> show(FileNameCodec.of(found), line));
         }
-
-        for (TrashEntry removed : tree.at(bytes(path))) {
-          show(tree, removed, retentionMillis);
-          if (removed.isDirectory()) {
-            tree.visitChildren(removed, same -> showAll(tree, same, retentionMillis));
-          }
-        }
-        tree.visitBelow(bytes(path), same -> showAll(tree, same, retentionMillis));
       }
       if (json) {
         JsonOutput.print(described);
+      } else {
+        printHeaderOnce();
       }
       return 0;
     }
 
-    private void showAll(TrashPathFinder tree, List<TrashEntry> same, long retentionMillis)
-        throws IOException {
-      for (TrashEntry removed : same) {
-        show(tree, removed, retentionMillis);
+    private void listInMount() throws IOException {
+      List<String> paths = path == null ? List.of(first) : List.of(first, path);
+      MountedTrash trash = MountedTrash.of(paths, null, TrashSelection.getDefaultInstance());
+      trash.list(
+          new TreeJobRunner.Listener() {
+            @Override
+            public void progressed(Map<String, Long> counts) {}
+
+            @Override
+            public void skipped(TreeProblem line) {
+              show(trash.pathOf(line.getPath()), line.getTrash());
+            }
+          });
+    }
+
+    private void printHeaderOnce() {
+      if (!hasHeader) {
+        hasHeader = true;
+        System.out.printf(
+            COLUMNS, "REMOVED", "KEPT UNTIL", "SIZE", "FILES", "UID", "HOST", "JOB", "PATH");
       }
     }
 
-    private void show(TrashPathFinder tree, TrashEntry removed, long retentionMillis)
-        throws IOException {
-      TrashTotals totals = tree.totals(removed);
-      Instant time = removed.deleted();
-      Instant until = time.plusMillis(retentionMillis);
+    private static String orDash(String text) {
+      return text.isEmpty() ? "-" : TerminalEscaper.escape(text);
+    }
+
+    private void show(String found, TrashListing line) {
+      Instant time = Instant.ofEpochMilli(line.getRemovedMillis());
+      Instant until = Instant.ofEpochMilli(line.getKeptUntilMillis());
+      Deleter deleter = line.getDeleter();
+      long uid = Integer.toUnsignedLong(deleter.getUid());
       if (!json) {
+        printHeaderOnce();
         System.out.printf(
-            "%-19s  %-19s %11s %9d  %s%s%n",
+            COLUMNS,
             TimeFormat.LOCAL.format(time),
             TimeFormat.LOCAL.format(until),
-            ByteSize.text(totals.bytes()),
-            totals.files(),
-            TerminalEscaper.escape(removed.text()),
-            removed.isDirectory() ? "/" : "");
+            ByteSize.text(line.getBytes()),
+            line.getFiles(),
+            deleter.hasUid() ? Long.toString(uid) : "unknown",
+            orDash(deleter.getHost()),
+            orDash(deleter.getJob()),
+            printable(found) + (line.getType() == FileType.DIRECTORY ? "/" : ""));
         return;
       }
-      JsonObject entry = new JsonObject();
-      entry.put("path", FileNameCodec.of(removed.path()));
-      entry.put("type", removed.inode().getType().name().toLowerCase(Locale.ROOT));
-      entry.put("inode", removed.inode().getId());
-      entry.put("removed", time.toString());
-      entry.put("kept_until", until.toString());
-      entry.put("files", totals.files());
-      entry.put("directories", totals.directories());
-      entry.put("bytes", totals.bytes());
-      described.add(entry);
+      described.add(
+          new JsonObject()
+              .with("path", found)
+              .with("type", line.getType().name().toLowerCase(Locale.ROOT))
+              .with("inode", line.getInode())
+              .with("removed", time.toString())
+              .with("kept_until", until.toString())
+              .with("files", line.getFiles())
+              .with("directories", line.getDirectories())
+              .with("bytes", line.getBytes())
+              .withIf(deleter.hasUid(), "uid", uid)
+              .withIf(!deleter.getHost().isEmpty(), "host", deleter.getHost())
+              .withIf(!deleter.getJob().isEmpty(), "job", deleter.getJob()));
     }
+  }
+
+  private static String printable(String path) {
+    return TerminalEscaper.escape(path.replace("\n", "\\n"));
   }
 
   @Command(
       name = "restore",
+      customSynopsis = "curvefs trash restore [OPTIONS] [NAME] PATH...",
       description = {
         "Restore a deleted file, or a directory with everything deleted inside it.",
+        "With paths in a mount, no token is needed: you restore what you deleted, with your"
+            + " permissions.",
         "If several entries had the same name, the most recently deleted one is"
             + " restored. For a directory that still exists, the entries deleted below it are"
             + " restored.",
@@ -159,23 +230,24 @@ public final class TrashCommand {
       },
       footerHeading = "%nExamples:%n",
       footer = {
-        "  curvefs trash restore train /images/a.jpg --meta HOST1:6700",
-        "  curvefs trash restore train /run1 --since 10m --meta HOST1:6700   undo a recent rm -r",
+        "  curvefs trash restore /mnt/train/images/a.jpg",
+        "  curvefs trash restore ./run1 --since 10m   undo a recent rm -r",
         "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
             + " /notes exists"
       })
-  static final class RestoreTrashCommand extends FileSystemArgumentCommand {
+  static final class RestoreTrashCommand extends MetaServerRequestCommand {
     @Parameters(
-        index = "1",
         arity = "1..*",
-        paramLabel = "PATH",
-        description = "Path within the file system.")
-    private List<String> paths;
+        paramLabel = "[NAME] PATH",
+        description =
+            "Paths in a mount, or a file system name and paths within it. The first of several"
+                + " arguments is a name unless it has a slash.")
+    private List<String> arguments;
 
     @Option(
         names = "--to",
         paramLabel = "DIR",
-        description = "Restore into this directory of the file system, under the same name.")
+        description = "Restore into this directory, under the same name.")
     private @Nullable String to;
 
     @Option(
@@ -193,89 +265,131 @@ public final class TrashCommand {
                 + " yesterday or '2026-03-01 14:05:30'.")
     private @Nullable String sinceText;
 
-    private Instant since = Instant.MIN;
+    private final TrashSelection.Builder selection = TrashSelection.newBuilder();
+    private Map<String, Long> counts = Map.of();
     private int failures;
 
     @Override
     public Integer call() throws IOException {
       if (sinceText != null) {
-        since = PointInTime.parse("--since", sinceText, ZonedDateTime.now(ZoneId.systemDefault()));
+        ZonedDateTime now = ZonedDateTime.now(ZoneId.systemDefault());
+        selection.setSinceMillis(PointInTime.parse("--since", sinceText, now).toEpochMilli());
       }
-      try (MetaClient meta = connect(name, "curvefs trash restore")) {
-        TrashPathFinder tree = tree(meta);
-        TrashRestorer restorer = new TrashRestorer(meta.trash(), since, this::reportFailure);
-        for (String path : paths) {
-          restore(tree, restorer, path);
-        }
-        System.out.println("restored " + formatTotals(restorer.restored()));
-        if (sinceText == null) {
-          restorer.times().lastRemoval().ifPresent(RestoreTrashCommand::suggestSince);
-        }
+      if (inode != null) {
+        selection.setInode(inode);
+      }
+      if (arguments.size() == 1 || isPath(arguments.get(0))) {
+        restoreInMount();
+      } else {
+        restoreWithToken(arguments.get(0), arguments.subList(1, arguments.size()));
       }
       return failures == 0 ? 0 : 1;
     }
 
-    private static void suggestSince(DeletionTimes.LastRemoval last) {
-      System.out.printf(
-          "%d of them had been deleted before the last removal; --since '%s' restores only the last removal%n",
-          last.earlier(), TimeFormat.LOCAL.format(last.start()));
+    private void restoreWithToken(String name, List<String> paths) throws IOException {
+      paths.forEach(path -> selection.addPaths(bytes(path)));
+      if (to != null) {
+        selection.setTo(bytes(to));
+      }
+      try (MetaClient meta = TrashCommand.connect(this, name, "restore")) {
+        TrashRestorer restorer =
+            new TrashRestorer(
+                tree(meta),
+                selection.build(),
+                TrashRestorer.Linker.unchecked(meta.trash()),
+                (path, reason) -> reportFailure(FileNameCodec.of(path), reason.code(), name));
+        restorer.run();
+        System.out.println("restored " + formatTotals(restorer.restored()));
+        restorer.lastRemoval().ifPresent(last -> suggestSince(last.earlier(), last.start()));
+      }
     }
 
-    private void restore(TrashPathFinder tree, TrashRestorer restorer, String path)
-        throws IOException {
-      InodeId directory = to == null ? null : directory(tree, to);
-      List<TrashEntry> had =
-          tree.at(bytes(path)).stream()
-              .filter(removed -> inode == null || removed.inode().getId() == inode)
-              .filter(removed -> !removed.deleted().isBefore(since))
-              .toList();
-      if (!had.isEmpty()) {
-        TrashEntry last = had.get(0);
-        restorer.restore(last, directory == null ? last.parent() : directory);
-        return;
-      }
-      int[] found = {0};
-      if (to == null && inode == null) {
-        tree.visitBelow(
-            bytes(path),
-            same -> {
-              if (!same.get(0).deleted().isBefore(since)) {
-                found[0]++;
-                restorer.restore(same.get(0), same.get(0).parent());
+    private void restoreInMount() throws IOException {
+      MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
+      ProgressLine progress = new ProgressLine();
+      try {
+        trash.restore(
+            new TreeJobRunner.Listener() {
+              @Override
+              public void progressed(Map<String, Long> latest) {
+                counts = latest;
+                progress.show(restoredInMount());
+              }
+
+              @Override
+              public void skipped(TreeProblem problem) {
+                progress.clear();
+                reportFailure(
+                    trash.pathOf(problem.getPath()),
+                    problem.getErrno(),
+                    FileNameCodec.of(trash.directory()));
               }
             });
+      } catch (IOException e) {
+        if (counts.isEmpty()) {
+          throw e;
+        }
+        throw new IOException(
+            "%s (%s before that; run the command again for the rest)"
+                .formatted(e.getMessage(), restoredInMount()),
+            e);
+      } finally {
+        progress.clear();
       }
-      if (found[0] == 0) {
-        failures++;
-        System.err.println(
-            "curvefs: %s %s: see 'curvefs trash list %s'"
-                .formatted(
-                    path,
-                    sinceText == null
-                        ? "is not in the trash"
-                        : "has nothing in the trash that was deleted since "
-                            + TimeFormat.LOCAL.format(since),
-                    name));
-      }
-    }
-
-    private static InodeId directory(TrashPathFinder tree, String path) throws IOException {
-      try {
-        return tree.directory(bytes(path));
-      } catch (ErrorCodeException e) {
-        throw new IOException("--to " + path + ": " + e.getMessage(), e);
+      System.out.println(restoredInMount());
+      if (counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
+        suggestSince(
+            count(TrashRestoreJob.EARLIER),
+            Instant.ofEpochSecond(count(TrashRestoreJob.LAST_REMOVAL)));
       }
     }
 
-    private void reportFailure(TrashEntry removed, ErrorCodeException reason) {
+    private long count(String name) {
+      return counts.getOrDefault(name, 0L);
+    }
+
+    private String restoredInMount() {
+      return "restored "
+          + formatTotals(
+              new TrashTotals(
+                  count(TrashRestoreJob.FILES),
+                  count(TrashRestoreJob.DIRECTORIES),
+                  count(TrashRestoreJob.BYTES)));
+    }
+
+    private void suggestSince(long earlier, Instant lastRemoval) {
+      if (sinceText == null) {
+        System.out.printf(
+            "%d of them had been deleted before the last removal; --since '%s' restores only the last removal%n",
+            earlier, TimeFormat.LOCAL.format(lastRemoval));
+      }
+    }
+
+    /** Prints a failure; {@code listed} is the argument of the suggested {@code trash list}. */
+    private void reportFailure(String path, int errno, String listed) {
       failures++;
-      System.err.println(
-          "curvefs: "
-              + TerminalEscaper.escape(removed.text())
-              + (reason.errorCode() == ErrorCode.EEXIST
-                  ? " already exists: use --to DIR to restore the deleted one into another directory"
-                  : " cannot be restored: its directory was deleted too, or its retention period has"
-                      + " expired; restore that directory first, or choose another with --to DIR"));
+      System.err.println("curvefs: " + printable(path + " " + reason(errno, listed)));
+    }
+
+    private String reason(int errno, String listed) {
+      if (errno == ErrorCode.ENODATA.code()) {
+        return "%s%s: see 'curvefs trash list %s'"
+            .formatted(
+                sinceText == null
+                    ? "is not in the trash"
+                    : "has nothing in the trash that was deleted since "
+                        + TimeFormat.LOCAL.format(Instant.ofEpochMilli(selection.getSinceMillis())),
+                isPath(listed) ? ", or another user deleted it" : "",
+                listed);
+      }
+      if (errno == ErrorCode.EACCES.code()) {
+        return "cannot be restored: permission denied; you need the permissions to move it from"
+            + " its former directory to its destination";
+      }
+      return errno == ErrorCode.EEXIST.code()
+          ? "already exists: use --to DIR to restore the deleted one into another directory"
+          : "cannot be restored: its directory was deleted too, or its retention period has"
+              + " expired; restore that directory first, or choose another with --to DIR";
     }
   }
 

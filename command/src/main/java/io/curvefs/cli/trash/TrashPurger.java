@@ -1,6 +1,8 @@
 package io.curvefs.cli.trash;
 
 import io.curvefs.client.meta.TrashClient;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Inode;

@@ -12,6 +12,11 @@ import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.trash.TrashScope;
+import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.OpenResult;
@@ -21,6 +26,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SpaceCheck;
+import io.curvefs.proto.TrashSelection;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -80,7 +86,7 @@ class TrashPathFinderTest {
     vfs = mount.vfs;
     root = vfs.root();
     meta = cluster.connect(fileSystem);
-    tree = new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS));
+    tree = new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS), TrashScope.ALL);
   }
 
   @AfterEach
@@ -94,14 +100,15 @@ class TrashPathFinderTest {
   }
 
   private TrashRestorer restorer() {
-    return restorer(Instant.MIN);
+    return restorer(Instant.EPOCH);
   }
 
   private TrashRestorer restorer(Instant since) {
     return new TrashRestorer(
-        meta.trash(),
-        since,
-        (removed, reason) -> left.add(removed.text() + " " + reason.errorCode()));
+        tree,
+        TrashSelection.newBuilder().setSinceMillis(since.toEpochMilli()).build(),
+        TrashRestorer.Linker.unchecked(meta.trash()),
+        (path, reason) -> left.add(path.toStringUtf8() + " " + reason));
   }
 
   private InodeId directory(InodeId parent, String name) throws IOException {
@@ -199,7 +206,8 @@ class TrashPathFinderTest {
 
   private List<String> listed(String path) throws IOException {
     List<String> listed = new ArrayList<>();
-    tree.visitBelow(name(path), same -> same.forEach(removed -> listed.add(removed.text())));
+    tree.visitBelow(
+        name(path), same -> same.forEach(removed -> listed.add(removed.path().toStringUtf8())));
     return listed;
   }
 

@@ -126,6 +126,23 @@ class TrashTest {
         .contains("restored 1 files");
   }
 
+  @Test
+  void a_directory_that_a_process_still_uses_comes_back_through_the_mount() {
+    Shell.bash(
+        mount.root(),
+        """
+        mkdir held; touch held/f
+        exec 3< held
+        rm -r held
+        test ! -e held
+        %1$s trash list ./held --json | grep -Eq '"uid" ?: ?'$(id -u)
+        %1$s trash restore held
+        test "$(ls held)" = f
+        touch held/g
+        """
+            .formatted(Checkout.CURVEFS));
+  }
+
   /** By the command itself: what Java makes of arguments depends on the locale. */
   @Test
   void a_name_that_is_not_utf_8_comes_back() {

@@ -284,7 +284,11 @@ class ArchitectureTest {
   static final ArchRule trashAndQuotaLogicDoesNotDependOnFuseCommandsOrFileData =
       noClasses()
           .that(
-              logicIn("io.curvefs.cli.trash..", "io.curvefs.cli.quota..", "io.curvefs.cli.paths.."))
+              logicIn(
+                  "io.curvefs.cli.trash..",
+                  "io.curvefs.client.trash..",
+                  "io.curvefs.cli.quota..",
+                  "io.curvefs.cli.paths.."))
           .should()
           .dependOnClassesThat(
               resideInAnyPackage(

@@ -136,6 +136,18 @@ public final class JobAccounting {
     return thread == 0 ? 0 : thread(uid, thread, nanoTime.getAsLong()).assignment.process().pid();
   }
 
+  /**
+   * Returns the Slurm job, pod or container of a thread that has a request in flight, such as
+   * "slurm job 42"; empty if it has none or is unknown.
+   */
+  public String jobOf(int uid, int thread) {
+    JobKey job = thread(uid, thread, nanoTime.getAsLong()).assignment.process().job();
+    boolean isKnown = !job.sandbox().equals(JobKey.UNKNOWN);
+    return isKnown && !(job.sandbox().isEmpty() && job.slurmJob().isEmpty())
+        ? new JobKey(job.uid(), job.sandbox(), job.slurmJob(), 0).label()
+        : "";
+  }
+
   private CallerThread thread(int uid, int id, long now) {
     long key = ((long) uid << Integer.SIZE) | id;
     CallerThread known = threads.get(key);

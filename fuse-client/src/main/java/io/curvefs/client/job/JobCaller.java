@@ -112,6 +112,11 @@ public record JobCaller(
     return !name.startsWith(TRUSTED) || has(CAP_SYS_ADMIN);
   }
 
+  /** Whether modes and ACLs deny the caller nothing, as for root. */
+  public boolean overridesPermissions() {
+    return has(CAP_DAC_OVERRIDE);
+  }
+
   public boolean mayChangeOwners() {
     return has(CAP_CHOWN);
   }

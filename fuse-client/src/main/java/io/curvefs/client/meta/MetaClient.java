@@ -127,7 +127,8 @@ public final class MetaClient implements AutoCloseable {
             clock,
             operationTimeout,
             state,
-            inheritedMutations);
+            inheritedMutations,
+            description.getHost());
     this.reads =
         new MetadataReader(leaders, routes, requests, leases, leaseRenewer, operationTimeout);
     this.opens =

@@ -52,6 +52,7 @@ final class MutationSender {
   private final WallClock clock;
   private final Duration operationTimeout;
   private final MountState state;
+  private final String host;
   private final InheritedMutations inherited;
   private final BlockReservationRetryQueue inDoubt = new BlockReservationRetryQueue();
 
@@ -72,7 +73,9 @@ final class MutationSender {
       WallClock clock,
       Duration operationTimeout,
       MountState state,
-      InheritedMutations inherited) {
+      InheritedMutations inherited,
+      String host) {
+    this.host = host;
     this.state = state;
     this.inherited = inherited;
     this.leaders = leaders;
@@ -296,6 +299,7 @@ final class MutationSender {
       this.request = request.clearSequence();
       this.claim = claim;
       this.owner = owner;
+      DeleterScope.addTo(request, host);
       if (supportsScopes()) {
         MutationScopes.declare(request, where);
       }

@@ -257,6 +257,24 @@ public final class NamespaceMutator {
     return changed;
   }
 
+  /**
+   * Runs {@link TrashClient#restore} and updates the caches, also if it fails: it may have been
+   * applied.
+   */
+  public void restore(InodeId parent, List<InodeId> inodes) throws ErrorCodeException {
+    try {
+      meta.trash().restore(parent, inodes);
+      removed.invalidateAll(inodes);
+    } finally {
+      for (InodeId inode : inodes) {
+        cache.expire(inode);
+        names.invalidate(inode);
+      }
+      names.invalidate(parent);
+      cache.expire(parent);
+    }
+  }
+
   /** Forgets an entry that a batch may have moved, and the attributes that change with it. */
   void swapped(InodeId parent, ByteString name) {
     CachedDentry last = names.peek(parent, name);

@@ -26,6 +26,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TreeJobHandle implements AutoCloseable {
   private static final int VALUE_BYTES_MAX = ControlChannel.VALUE_BYTES_MAX;
+
+  /** In Base64, this much input fits in an attribute's name. */
+  private static final int NAME_INPUT_BYTES_MAX = 128;
+
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
   private static final long STOP_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
@@ -35,10 +39,13 @@ public final class TreeJobHandle implements AutoCloseable {
   private final ControlChannel.Descriptor descriptor;
   private final ControlChannel channel;
   private final String id;
+  private final boolean isReadOnly;
   private volatile boolean done;
 
-  private TreeJobHandle(ControlChannel directory, String id) throws IOException {
+  private TreeJobHandle(ControlChannel directory, String id, boolean isReadOnly)
+      throws IOException {
     this.id = id;
+    this.isReadOnly = isReadOnly;
     this.descriptor = directory.open();
     this.channel = new ControlChannel(descriptor.path(), directory.failure());
   }
@@ -87,11 +94,11 @@ public final class TreeJobHandle implements AutoCloseable {
       throws IOException {
     String adminTicket = ticket(inode, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    TreeJobHandle job = new TreeJobHandle(inode, id);
+    TreeJobHandle job = new TreeJobHandle(inode, id, TreeJobs.isReadOnly(request));
     boolean started = false;
     try {
       byte[] bytes = request.toByteArray();
-      if (TreeJobs.isReadOnly(request)) {
+      if (job.isReadOnly) {
         String name = TreeJobs.START_READING + id + "." + Base64.getEncoder().encodeToString(bytes);
         // A mount that does not know the request assumes that it writes.
         started =
@@ -150,8 +157,9 @@ public final class TreeJobHandle implements AutoCloseable {
    * @throws IOException also if the job has ended; its status has the reason
    */
   public void send(byte[] data, int offset, int length) throws IOException {
-    for (int at = offset, end = offset + length; at < end; at += VALUE_BYTES_MAX) {
-      sendMessage(Arrays.copyOfRange(data, at, Math.min(end, at + VALUE_BYTES_MAX)));
+    int step = isReadOnly ? NAME_INPUT_BYTES_MAX : VALUE_BYTES_MAX;
+    for (int at = offset, end = offset + length; at < end; at += step) {
+      sendMessage(Arrays.copyOfRange(data, at, Math.min(end, at + step)));
     }
   }
 
@@ -160,9 +168,17 @@ public final class TreeJobHandle implements AutoCloseable {
   }
 
   private void sendMessage(byte[] message) throws IOException {
-    while (!channel.set(TreeJobs.INPUT + id, message, Errno.EBUSY)) {
+    while (!offer(message)) {
       LockSupport.parkNanos(RETRY_NANOS);
     }
+  }
+
+  private boolean offer(byte[] message) throws IOException {
+    String name = TreeJobs.INPUT + id;
+    return isReadOnly
+        ? channel.find(name + "." + Base64.getEncoder().encodeToString(message), Errno.EBUSY)
+            != null
+        : channel.set(name, message, Errno.EBUSY);
   }
 
   /** Returns the job's progress. Must be called every few seconds, until the job is done. */

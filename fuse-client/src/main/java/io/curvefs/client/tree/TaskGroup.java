@@ -1,6 +1,8 @@
 package io.curvefs.client.tree;
 
+import io.curvefs.client.meta.DeleterScope;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.Deleter;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -38,10 +40,11 @@ public final class TaskGroup {
       task.run();
       return;
     }
+    Deleter deleter = DeleterScope.current();
     threads.execute(
         () -> {
           try {
-            task.run();
+            DeleterScope.run(deleter, task::run);
           } catch (IOException | RuntimeException | Error e) {
             job.fail(e);
           } finally {

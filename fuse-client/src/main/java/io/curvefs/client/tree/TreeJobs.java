@@ -6,12 +6,14 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
+import io.curvefs.client.meta.DeleterScope;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.DescribeInode;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
@@ -47,7 +49,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
    */
   public static final String START_READING = TREE_PREFIX + "read.";
 
-  /** Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. */
+  /**
+   * Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. For a
+   * job that changes nothing it is read instead, with a dot and the input in Base64 after the id.
+   */
   public static final String INPUT = TREE_PREFIX + "input.";
 
   /** Set to anything, or read on a read-only mount. */
@@ -210,6 +215,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
       case IMPORT_MOVED_OBJECTS -> new ImportJob(mount, request.getImportMovedObjects());
+      case LIST_TRASH -> new TrashListJob(mount.namespace());
+      case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
       case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
       case DIFF_SNAPSHOT ->
           new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));
@@ -267,7 +274,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       return locations(name.substring(LOCATIONS.length())).toByteString();
     }
     if (name.startsWith(START_READING)) {
-      startReading(caller, inode, name.substring(START_READING.length()));
+      NamedValue request = NamedValue.parse(name.substring(START_READING.length()));
+      // The caller may have come through a read-only bind mount of a writable mount.
+      start(caller, inode, request.id(), request.value(), false);
+      return ByteString.EMPTY;
+    }
+    if (name.startsWith(INPUT)) {
+      NamedValue input = NamedValue.parse(name.substring(INPUT.length()));
+      offerInput(caller, input.id(), input.value());
       return ByteString.EMPTY;
     }
     if (name.startsWith(CANCEL)) {
@@ -325,17 +339,22 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     } else if (name.startsWith(CANCEL)) {
       find(caller, name.substring(CANCEL.length())).context.cancel();
     } else if (name.startsWith(INPUT)) {
-      TreeJobContext job = find(caller, name.substring(INPUT.length())).context;
-      if (job.isDone()) {
-        throw new ErrorCodeException(ErrorCode.EBADF);
-      }
-      if (!job.offerInput(value)) {
-        throw new ErrorCodeException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
-      }
+      offerInput(caller, name.substring(INPUT.length()), value);
     } else {
       return false;
     }
     return true;
+  }
+
+  private void offerInput(CallerCredentials caller, String id, ByteString value)
+      throws ErrorCodeException {
+    TreeJobContext job = find(caller, id).context;
+    if (job.isDone()) {
+      throw new ErrorCodeException(ErrorCode.EBADF);
+    }
+    if (!job.offerInput(value)) {
+      throw new ErrorCodeException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
+    }
   }
 
   private RunningJob find(CallerCredentials caller, String id) throws ErrorCodeException {
@@ -351,25 +370,26 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public static boolean isReadOnly(TreeRequest request) {
     return request.hasDiffSnapshot()
         || request.hasSearchSnapshots()
+        || request.hasListTrash()
         || request.hasSummarize()
         || request.hasDescribeInode()
         || request.hasFindQuota();
   }
 
-  private void startReading(CallerCredentials caller, InodeId directory, String idAndRequest)
-      throws ErrorCodeException {
-    int dot = idAndRequest.indexOf('.');
-    if (dot < 0) {
-      throw new ErrorCodeException(ErrorCode.EINVAL);
+  /** A job's id and a value, both from the name of an attribute that is read. */
+  private record NamedValue(String id, ByteString value) {
+    static NamedValue parse(String text) throws ErrorCodeException {
+      int dot = text.indexOf('.');
+      if (dot < 0) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+      try {
+        byte[] value = Base64.getDecoder().decode(text.substring(dot + 1));
+        return new NamedValue(text.substring(0, dot), ByteString.copyFrom(value));
+      } catch (IllegalArgumentException e) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
     }
-    ByteString request;
-    try {
-      request = ByteString.copyFrom(Base64.getDecoder().decode(idAndRequest.substring(dot + 1)));
-    } catch (IllegalArgumentException e) {
-      throw new ErrorCodeException(ErrorCode.EINVAL);
-    }
-    // The caller may have come through a read-only bind mount of a writable mount.
-    start(caller, directory, idAndRequest.substring(0, dot), request, false);
   }
 
   private void start(
@@ -401,9 +421,13 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     TreeJob work =
         mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
+    Deleter deleter = isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
     RunningJob job =
         new RunningJob(
-            CallerProcess.of(caller, isAdmin, acls), directory, request.getThreads(), work);
+            CallerProcess.of(caller, isAdmin, acls),
+            directory,
+            request.getThreads(),
+            context -> DeleterScope.run(deleter, () -> work.run(context)));
     jobs.submit(id, job, QUEUE);
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
@@ -68,6 +69,17 @@ public interface ControlXattrs {
 
     /** Whether the caller is a member of the group, as its primary or a supplementary group. */
     boolean isInGroup(int gid);
+
+    /** The caller's Slurm job, pod or container; empty if it has none or is unknown. */
+    default String job() {
+      return "";
+    }
+
+    /** Describes the caller for the trash. */
+    default Deleter asDeleter() {
+      Deleter.Builder deleter = Deleter.newBuilder().setJob(job());
+      return (isKnown() ? deleter.setUid(uid()) : deleter).build();
+    }
   }
 
   /**

@@ -47,6 +47,9 @@ public final class KernelNodes {
   /** The hash of a node whose name is unknown or now denotes another inode. */
   private static final long NO_NAME = 0;
 
+  /** The parent of a removed directory's node, which no lookup matches. */
+  private static final long NO_PARENT = 0;
+
   /** Added to a pin's deadline, so that parallel lookups in one directory rarely write it. */
   private static final long PIN_STEP_NANOS = 10_000_000;
 
@@ -238,11 +241,16 @@ public final class KernelNodes {
     }
   }
 
-  /** Forgets a directory that this mount has removed. */
+  /**
+   * Retires the node of a directory that this mount has removed. The kernel treats that node as
+   * dead while any process uses it, so the directory needs another one if it returns from the
+   * trash.
+   */
   public synchronized void onRemoved(long parent, ByteString name) {
     Node node = byLocation.get(Location.of(parent, name));
     if (node != null) {
-      forget(inodeOf(node.id));
+      move(node, new Location(NO_PARENT, NO_NAME));
+      node.isUsed = false;
     }
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.NamespaceClient;
@@ -97,6 +98,28 @@ public final class TreeSupport {
       quotas.chargeCreate(parent, bytes, batch.getEntriesCount());
       return batches.create(batch);
     }
+  }
+
+  /**
+   * Charges inodes in the trash to the quotas, gives them their former names in a directory, and
+   * updates the kernel's caches.
+   *
+   * @throws ErrorCodeException EDQUOT, or ENOSPC for the quota of the file system
+   */
+  public void restore(InodeId parent, List<Inode> inodes) throws ErrorCodeException {
+    List<InodeId> ids = inodes.stream().map(inode -> new InodeId(inode.getId())).toList();
+    if (quotas.covers(parent)) {
+      long bytes = inodes.stream().mapToLong(inode -> Attributes.of(inode).quotaBytes()).sum();
+      synchronized (quotaLock) {
+        quotas.chargeCreate(parent, bytes, inodes.size());
+        namespace.mutator().restore(parent, ids);
+      }
+    } else {
+      namespace.mutator().restore(parent, ids);
+    }
+    inodes.forEach(inode -> invalidateKernelEntry(parent, inode.getTrashed().getName()));
+    ids.forEach(this::invalidateKernelAttributes);
+    invalidateKernelAttributes(parent);
   }
 
   /** Charges an empty inode that the caller is about to create to the quotas. */

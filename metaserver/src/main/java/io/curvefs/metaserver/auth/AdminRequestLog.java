@@ -153,6 +153,7 @@ final class AdminRequestLog {
       case GET_ROUTING,
           LIST_FS,
           LIST_CLIENTS,
+          RANK_JOBS,
           LIST_TOKENS,
           LIST_CACHE_CLUSTERS,
           LIST_BLOCK_GROUPS,

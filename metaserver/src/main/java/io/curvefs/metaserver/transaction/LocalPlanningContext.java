@@ -21,6 +21,7 @@ import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
@@ -43,6 +44,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
   private final int session;
   private final Timestamp time;
   private final boolean isSnapshotJob;
+  private final @Nullable Deleter deleter;
   private final NamespaceRows namespace;
 
   public LocalPlanningContext(
@@ -57,6 +59,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
     this.session = request.getTarget().getSession();
     this.time = request.getTime();
     this.isSnapshotJob = request.getSnapshotJob();
+    this.deleter = request.hasDeleter() ? request.getDeleter() : null;
     this.namespace = new NamespaceRows(group.rows(), fileSystem);
   }
 
@@ -187,12 +190,13 @@ public class LocalPlanningContext implements MutationPlanningContext {
       return null;
     }
     VolumeStorage volumes = placement.volumes(fileSystem);
-    return Trashed.newBuilder()
-        .setParent(parent.value())
-        .setName(name)
-        .setTime(ClockJumpFilter.SYSTEM.latestMillis())
-        .setPoolSet(volumes == null ? "" : volumes.getPoolSet())
-        .build();
+    Trashed.Builder trashed =
+        Trashed.newBuilder()
+            .setParent(parent.value())
+            .setName(name)
+            .setTime(ClockJumpFilter.SYSTEM.latestMillis())
+            .setPoolSet(volumes == null ? "" : volumes.getPoolSet());
+    return (deleter == null ? trashed : trashed.setDeleter(deleter)).build();
   }
 
   @Override

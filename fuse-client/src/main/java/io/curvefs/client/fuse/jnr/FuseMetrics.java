@@ -17,6 +17,7 @@ import org.jspecify.annotations.Nullable;
 /** Counts and times the kernel's requests. Thread-safe. */
 final class FuseMetrics {
   private final Map<FuseOperation, Timer> operations = new EnumMap<>(FuseOperation.class);
+  private final JobAccounting jobs;
   private final Counter bytesRead;
   private final Counter bytesWritten;
   private final Counter localOpens;
@@ -36,6 +37,7 @@ final class FuseMetrics {
   }
 
   FuseMetrics(MeterRegistry registry, JobAccounting jobs) {
+    this.jobs = jobs;
     running = ThreadLocal.withInitial(() -> new RequestTiming(jobs.newRecorder()));
     for (FuseOperation place : FuseOperation.values()) {
       operations.put(
@@ -45,6 +47,11 @@ final class FuseMetrics {
     bytesRead = registry.counter("curvefs.fuse.bytes.read");
     bytesWritten = registry.counter("curvefs.fuse.bytes.written");
     localOpens = registry.counter("curvefs.fuse.opens.local");
+  }
+
+  /** See {@link JobAccounting#jobOf}. */
+  String jobOf(int uid, int thread) {
+    return jobs.jobOf(uid, thread);
   }
 
   /** Starts timing this thread's request. */

@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.DeleterScope;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.Vfs;
@@ -150,15 +151,21 @@ final class FuseNameCallbacks {
     replyEntry(request, newParent, name, linked);
   }
 
+  /** Runs a removal, for which the trash records the request's caller. */
+  private void asCaller(long request, DeleterScope.Work<IOException> removal) throws IOException {
+    DeleterScope.run(replies.credentials(request).asDeleter(), removal);
+  }
+
   private void unlink(long request, long parent, long nameAddress) throws IOException {
-    vfs.entries().unlink(nodes.inodeOf(parent), FuseRequestRunner.name(nameAddress));
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    asCaller(request, () -> vfs.entries().unlink(nodes.inodeOf(parent), name));
     vfs.paths().awaitOtherNodes(parent);
     replies.done(request);
   }
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
-    vfs.entries().removeDirectory(nodes.inodeOf(parent), name);
+    asCaller(request, () -> vfs.entries().removeDirectory(nodes.inodeOf(parent), name));
     nodes.onRemoved(parent, name);
     vfs.paths().awaitOtherNodes(parent);
     replies.done(request);
@@ -173,7 +180,7 @@ final class FuseNameCallbacks {
     int flags = opcodeShim.renameFlags();
     KernelNodes.NameChange change =
         switch (flags) {
-          case 0 -> () -> vfs.entries().rename(from, source, to, target);
+          case 0 -> () -> asCaller(request, () -> vfs.entries().rename(from, source, to, target));
           case NO_REPLACE -> () -> vfs.entries().renameNoReplace(from, source, to, target);
           case EXCHANGE -> () -> vfs.entries().exchange(from, source, to, target);
           default -> throw new ErrorCodeException(ErrorCode.EINVAL);

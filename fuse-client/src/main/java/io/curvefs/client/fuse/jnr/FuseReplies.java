@@ -357,7 +357,8 @@ final class FuseReplies {
   CallerCredentials credentials(long request) {
     CallerIdentity caller = caller(request);
     if (caller.uid() == CallerCredentials.UNKNOWN) {
-      return new IdmapCaller(Path.of("/proc"), seesCallers ? callerThread(request) : 0);
+      int thread = seesCallers ? callerThread(request) : 0;
+      return new IdmapCaller(Path.of("/proc"), thread, () -> metrics.jobOf(caller.uid(), thread));
     }
     return new CallerCredentials() {
       @Override
@@ -373,6 +374,11 @@ final class FuseReplies {
       @Override
       public int thread() {
         return callerThread(request);
+      }
+
+      @Override
+      public String job() {
+        return metrics.jobOf(caller.uid(), thread());
       }
 
       @Override

@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,6 +31,7 @@ final class IdmapCaller implements CallerCredentials {
 
   private final Path proc;
   private final int thread;
+  private final Supplier<String> job;
   private @Nullable String status;
 
   /**
@@ -37,7 +39,8 @@ final class IdmapCaller implements CallerCredentials {
    *
    * @param thread its id in {@code proc}, or 0 if it is not visible there
    */
-  IdmapCaller(Path proc, int thread) {
+  IdmapCaller(Path proc, int thread, Supplier<String> job) {
+    this.job = job;
     this.proc = proc;
     this.thread = thread;
   }
@@ -75,6 +78,11 @@ final class IdmapCaller implements CallerCredentials {
   @Override
   public int thread() {
     return thread;
+  }
+
+  @Override
+  public String job() {
+    return job.get();
   }
 
   @Override

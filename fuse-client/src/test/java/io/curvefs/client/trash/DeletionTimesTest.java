@@ -1,4 +1,4 @@
-package io.curvefs.cli.trash;
+package io.curvefs.client.trash;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,7 +1,6 @@
-package io.curvefs.cli.trash;
+package io.curvefs.client.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -36,10 +35,5 @@ public record TrashEntry(ByteString path, Inode inode) {
 
   public boolean isDirectory() {
     return inode.getType() == FileType.DIRECTORY;
-  }
-
-  /** Returns the path as one printable line. */
-  public String text() {
-    return FileNameCodec.of(path).replace("\n", "\\n");
   }
 }

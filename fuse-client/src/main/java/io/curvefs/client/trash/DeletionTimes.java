@@ -1,4 +1,4 @@
-package io.curvefs.cli.trash;
+package io.curvefs.client.trash;
 
 import java.time.Instant;
 import java.util.LongSummaryStatistics;
@@ -10,7 +10,7 @@ import java.util.TreeMap;
  * Finds the last removal among deletion times: the latest run of deletions without a pause of more
  * than a second. Not thread-safe.
  */
-final class DeletionTimes {
+public final class DeletionTimes {
   private static final int PAUSE_MILLIS = 1000;
 
   private final NavigableMap<Long, LongSummaryStatistics> bySecond = new TreeMap<>();
@@ -21,7 +21,7 @@ final class DeletionTimes {
    * @param start a whole second that is later than all earlier deletions
    * @param earlier the number of entries deleted before it
    */
-  record LastRemoval(Instant start, long earlier) {}
+  public record LastRemoval(Instant start, long earlier) {}
 
   void add(Instant deleted) {
     bySecond

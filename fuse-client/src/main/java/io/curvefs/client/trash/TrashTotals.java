@@ -1,4 +1,4 @@
-package io.curvefs.cli.trash;
+package io.curvefs.client.trash;
 
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -12,7 +12,7 @@ import io.curvefs.proto.Inode;
 public record TrashTotals(long files, long directories, long bytes) {
   public static final TrashTotals NONE = new TrashTotals(0, 0, 0);
 
-  TrashTotals plus(Inode inode) {
+  public TrashTotals plus(Inode inode) {
     return inode.getType() == FileType.DIRECTORY
         ? new TrashTotals(files, directories + 1, bytes)
         : new TrashTotals(

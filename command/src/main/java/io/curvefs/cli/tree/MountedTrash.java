@@ -1,0 +1,155 @@
+package io.curvefs.cli.tree;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.MountTable.MountEntry;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.proto.ListTrashTree;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The trash at some paths in one mount, which need not exist.
+ *
+ * @param directory where the jobs start: the deepest existing directory above all paths
+ */
+public record MountedTrash(Path directory, TrashSelection selection) {
+  /**
+   * Resolves the paths.
+   *
+   * @param to the directory to restore into, or null
+   * @param filters the other fields of the selection
+   */
+  public static MountedTrash of(List<String> paths, @Nullable String to, TrashSelection filters)
+      throws IOException {
+    List<Path> entries = new ArrayList<>();
+    for (String path : paths) {
+      entries.add(resolve(path));
+    }
+    Path target = to == null ? null : FileNameCodec.path(to).toRealPath();
+    MountEntry mount = mountOf(entries.get(0));
+    Path start = target == null ? entries.get(0) : target;
+    requireIn(mount, start);
+    for (Path entry : entries) {
+      requireIn(mount, entry);
+      while (!start.equals(mount.point()) && !isDirectoryAbove(start, entry)) {
+        start = start.resolve("..").normalize();
+      }
+    }
+    TrashSelection.Builder selection = filters.toBuilder();
+    for (Path entry : entries) {
+      selection.addPaths(below(start, entry));
+    }
+    if (target != null) {
+      selection.setTo(below(start, target));
+    }
+    for (Path point : MountTable.mountPointsBelow(mount, start)) {
+      selection.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+    }
+    return new MountedTrash(start, selection.build());
+  }
+
+  private static boolean isDirectoryAbove(Path directory, Path entry) {
+    return entry.startsWith(directory)
+        && !entry.equals(directory)
+        && Files.isDirectory(directory, LinkOption.NOFOLLOW_LINKS);
+  }
+
+  /** Returns the part of a path below a directory, with a leading slash; empty if there is none. */
+  private static ByteString below(Path directory, Path path) {
+    return path.equals(directory)
+        ? ByteString.EMPTY
+        : ByteString.copyFrom(FileNameCodec.bytes(path))
+            .substring(FileNameCodec.bytes(directory).length);
+  }
+
+  /**
+   * Follows the symbolic links in the existing part of a path. A link at its end is followed only
+   * before a slash or outside a mount, because a deleted entry may have had that name.
+   */
+  private static Path resolve(String text) throws IOException {
+    Path path = FileNameCodec.path(text).toAbsolutePath();
+    Path parent = path.getParent();
+    if (parent == null || text.matches("(?s)(.*/)?\\.{0,2}")) {
+      return real(path);
+    }
+    Path directory = real(parent);
+    return MountTable.containing(directory).isPresent()
+        ? directory.resolve(path.getFileName())
+        : real(path);
+  }
+
+  private static Path real(Path path) throws IOException {
+    try {
+      return path.toRealPath();
+    } catch (FileSystemException e) {
+      Path parent = path.getParent();
+      if (parent == null || e instanceof AccessDeniedException) {
+        throw e;
+      }
+      return real(parent).resolve(path.getFileName()).normalize();
+    }
+  }
+
+  private static MountEntry mountOf(Path path) throws IOException {
+    Optional<MountEntry> mount = MountTable.containing(path);
+    if (mount.isEmpty()) {
+      throw new IOException(
+          FileNameCodec.of(path)
+              + " is not in a CurveFS mount: give a path in a mount, or the name of a file system"
+              + " and then a path within it");
+    }
+    return mount.get();
+  }
+
+  private static void requireIn(MountEntry mount, Path path) throws IOException {
+    if (!mountOf(path).equals(mount)) {
+      throw new IOException(
+          "%s is not in the mount at %s: all paths and --to must be in one mount"
+              .formatted(FileNameCodec.of(path), FileNameCodec.of(mount.point())));
+    }
+  }
+
+  /** Returns the absolute path of a path that a job has reported. */
+  public String pathOf(ByteString reported) {
+    return FileNameCodec.of(directory) + FileNameCodec.of(reported);
+  }
+
+  /** Lists the trash. The listener receives each line as a skipped entry. */
+  public void list(TreeJobRunner.Listener listener) throws IOException {
+    TreeRequest.Builder request =
+        TreeRequest.newBuilder().setThreads(1).setListTrash(ListTrashTree.getDefaultInstance());
+    try (TreeJobHandle job = TreeJobHandle.start(directory, request.build())) {
+      job.send(selection.toByteArray(), 0, selection.getSerializedSize());
+      job.endInput();
+      await(job, listener);
+    }
+  }
+
+  public void restore(TreeJobRunner.Listener listener) throws IOException {
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(1).setRestoreTrash(selection);
+    try (TreeJobHandle job = TreeJobHandle.start(directory, request.build())) {
+      await(job, listener);
+    }
+  }
+
+  private void await(TreeJobHandle job, TreeJobRunner.Listener listener) throws IOException {
+    TreeStatus last = TreeJobRunner.await(job, listener);
+    if (last.hasFailure()) {
+      throw new IOException(
+          pathOf(selection.getPaths(0)) + ": " + TreeJobHandle.reason(last.getFailure()));
+    }
+  }
+}
