@@ -5,6 +5,7 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SourceLocation;
+import io.curvefs.proto.SourceUsers;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
@@ -155,6 +156,20 @@ public final class ImportSources {
     return fileSystem.getSourcesList().stream()
         .filter(source -> source.getStore().getBucket().equals(bucket))
         .filter(source -> isSameEndpoint(source.getStore().getEndpoint(), endpoint));
+  }
+
+  /** Whether requests are signed with an AWS profile or the credential chain of each host. */
+  public static boolean usesHostCredentials(ImportSource source) {
+    return source.getAnonymous()
+        ? !source.getProfile().isEmpty()
+        : source.getStore().getAccessKey().isEmpty();
+  }
+
+  /** Sets who may import from a source. The field is absent if nobody may. */
+  public static ImportSource.Builder withUsers(ImportSource.Builder source, SourceUsers users) {
+    return users.getUidsCount() + users.getGidsCount() == 0
+        ? source.clearUsers()
+        : source.setUsers(users);
   }
 
   /** Returns {@code s3://bucket/prefix}. */

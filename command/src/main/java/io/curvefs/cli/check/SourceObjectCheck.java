@@ -8,6 +8,7 @@ import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
@@ -129,6 +130,7 @@ final class SourceObjectCheck {
           if (each.file.value() % passes == pass) {
             if (samples.putIfAbsent(id, each) == null) {
               ImportSources.find(reads.fileSystem(), id)
+                  .filter(source -> SourcePolicy.DEFAULT.allows(reads.fileSystem(), source))
                   .ifPresent(source -> indexes.put(id, new ImportedObjectIndex(source)));
             }
             Optional.ofNullable(indexes.get(id)).ifPresent(index -> index.add(each.object));

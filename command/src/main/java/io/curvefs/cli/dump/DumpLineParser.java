@@ -13,6 +13,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.SourceLocation;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportSources;
@@ -33,6 +34,7 @@ import tools.jackson.databind.json.JsonMapper;
 final class DumpLineParser {
   private static final JsonMapper MAPPER = new JsonMapper();
   private static final long UNSIGNED_MAX = 0xFFFF_FFFFL;
+  private static final Pattern TOKEN_ID = Pattern.compile("[0-9a-f]{1,16}");
   private static final Pattern MODE = Pattern.compile("[0-7]{1,4}");
   private static final Pattern SLICE = Pattern.compile("[0-7][0-9a-f]{15}");
   private static final Pattern TOKEN = Pattern.compile("[0-9a-f]{16}");
@@ -115,11 +117,22 @@ final class DumpLineParser {
             json.path("former_locations")
                 .valueStream()
                 .map(each -> new DumpLineParser(each).location())
-                .toList());
+                .toList(),
+            json.has("token")
+                ? Long.parseUnsignedLong(matching(json.path("token"), "token", TOKEN_ID), 16)
+                : 0,
+            SourceUsers.newBuilder()
+                .addAllUids(ids("allowed_uids"))
+                .addAllGids(ids("allowed_gids"))
+                .build());
     if (!json.has("former_locations") && ImportSources.needsStoredId(source.toSource())) {
       throw new IllegalArgumentException("a source's id does not match its location");
     }
     return source;
+  }
+
+  private List<Integer> ids(String key) {
+    return json.path(key).valueStream().map(id -> (int) number(id, key, 0xffff_ffffL)).toList();
   }
 
   private SourceLocation location() {

@@ -232,6 +232,16 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
           "curvefs: warning: the import sources were not moved to the new endpoint: %s; see 'curvefs source list %s' and 'curvefs source set --new-endpoint'%n",
           e.getMessage(), name);
     }
+    for (DumpedSource source : header.sources()) {
+      boolean hasKeys =
+          source.credentials() == DumpedSource.CredentialKind.KEYS
+              || (source.credentials() == DumpedSource.CredentialKind.INHERITED
+                  && !store.getAccessKey().isEmpty());
+      if (!hasKeys) {
+        SourceRegistryClient.warnIfLimitedToToken(
+            FileSystem.newBuilder().setName(name).build(), source.toSource());
+      }
+    }
     for (DumpedSource source : withoutKeys) {
       if (source.credentials() == DumpedSource.CredentialKind.KEYS
           && SourceMovePlan.isAffected(source.toSource(), from, store)) {

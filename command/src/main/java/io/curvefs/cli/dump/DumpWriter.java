@@ -90,6 +90,13 @@ public final class DumpWriter {
     if (ImportSources.needsStoredId(source.toSource())) {
       json.raw("former_locations", array(source.formerLocations(), DumpWriter::location));
     }
+    if (source.token() != 0) {
+      json.text("token", Long.toHexString(source.token()));
+    }
+    if (source.toSource().hasUsers()) {
+      json.raw("allowed_uids", array(source.users().getUidsList(), Integer::toUnsignedLong));
+      json.raw("allowed_gids", array(source.users().getGidsList(), Integer::toUnsignedLong));
+    }
     return json.text("prefix", source.prefix()).text("credentials", source.credentials().text());
   }
 

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SourceLocation;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.slice.ImportSources;
 import java.util.List;
 import java.util.Locale;
@@ -13,6 +14,7 @@ import java.util.Locale;
  *
  * @param id the number by which extents refer to the source, in any file system
  * @param profile the AWS profile that replaces anonymous access; empty if there is none
+ * @param token the id of the token that registered the source; 0 for an admin token
  */
 public record DumpedSource(
     int id,
@@ -20,7 +22,9 @@ public record DumpedSource(
     String prefix,
     CredentialKind credentials,
     String profile,
-    List<SourceLocation> formerLocations) {
+    List<SourceLocation> formerLocations,
+    long token,
+    SourceUsers users) {
   public DumpedSource {
     formerLocations = List.copyOf(formerLocations);
   }
@@ -34,7 +38,9 @@ public record DumpedSource(
         prefix,
         credentials,
         profile,
-        List.of());
+        List.of(),
+        0,
+        SourceUsers.getDefaultInstance());
   }
 
   /** How the source was accessed. */
@@ -65,7 +71,9 @@ public record DumpedSource(
         source.getPrefix(),
         credentials(source),
         source.getProfile(),
-        source.getFormerLocationsList());
+        source.getFormerLocationsList(),
+        source.getToken(),
+        source.getUsers());
   }
 
   private static CredentialKind credentials(ImportSource source) {
@@ -93,7 +101,8 @@ public record DumpedSource(
 
   /** Returns the source to register, without keys. */
   ImportSource toSource() {
-    return ImportSource.newBuilder()
+    return ImportSources.withUsers(ImportSource.newBuilder(), users)
+        .setToken(token)
         .setId(id)
         .addAllFormerLocations(formerLocations)
         .setStore(

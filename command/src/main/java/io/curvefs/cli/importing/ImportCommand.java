@@ -12,15 +12,18 @@ import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.ShellQuoter;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.ImportFilter;
+import io.curvefs.client.tree.ImportListing;
+import io.curvefs.client.tree.OpenSourceImportJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ParallelLister;
-import io.curvefs.objectstore.PrefixListing;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.SourceObject;
 import io.curvefs.objectstore.s3.S3PrefixListing;
+import io.curvefs.proto.ImportOpenSource;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
 import io.curvefs.proto.Routing;
@@ -36,6 +39,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -54,7 +58,8 @@ import picocli.CommandLine.Spec;
       "Run it again to add new objects and update changed ones, or to resume an interrupted"
           + " import. Files that were changed locally are kept and reported.",
       "The cluster stores the keys given here and passes them to mounts; later imports of the same"
-          + " prefix need none. The exit status is 1 if any object was skipped."
+          + " prefix need none. Without a token, the source must have been opened to you with"
+          + " 'curvefs source set'. The exit status is 1 if any object was skipped."
     },
     footerHeading = "%nExamples:%n",
     footer = {
@@ -65,6 +70,9 @@ import picocli.CommandLine.Spec;
 public final class ImportCommand extends MetaServerRequestCommand {
   /** The request that starts the job has at most 64 KiB. */
   private static final int PATTERN_BYTES_MAX = 62 << 10;
+
+  private static final int QUEUED_BYTES_MAX =
+      (int) Math.min(1 << 30, Runtime.getRuntime().maxMemory() / 4);
 
   @Parameters(
       index = "0",
@@ -161,38 +169,109 @@ public final class ImportCommand extends MetaServerRequestCommand {
     }
     TreeDestination target = TreeDestination.resolve(destination);
     mounted = MountSourceAddress.parse(target.mount().source());
+    if (lacksToken(target.mount())) {
+      return importWithoutToken(from, target, patterns);
+    }
     try (AdminClient client = connect()) {
       Routing latest = client.route(targetFileSystem(), AdminClient.DEFAULT_TIMEOUT);
-      ImportSource source = access.resolve(latest, from);
+      ImportSource source = access.resolveForImport(latest, from);
       String own = ObjectKeys.prefix(latest.getFileSystem().getUuid());
-      ImportSender sender =
-          new ImportSender(
-              from.prefix(), path -> !path.startsWith(own) && filter.accepts(path), archived);
-      try (ImportReport report = new ImportReport(sender, json, dryRun);
-          S3PrefixListing listing =
+      ImportListing listing =
+          new ImportListing(
+              from.prefix(),
+              path -> !path.startsWith(own) && filter.accepts(path),
+              archived,
+              QUEUED_BYTES_MAX);
+      try (ImportReport report = new ImportReport(listing::counts, json, dryRun);
+          S3PrefixListing bucket =
               S3PrefixListing.open(S3Location.of(source), from.prefix(), !noVersionIds, threads)) {
         if (!(delete && Files.exists(target.path()))) {
-          requireObjects(listing, from);
+          ImportListing.requireObjects(bucket, from);
         }
-        sender.startListing(
-            new ParallelLister(listing, from.prefix(), threads), new DirectoryMarkers(listing));
+        listing.start(bucket, threads);
         if (!dryRun && !noReadCheck) {
-          List<SourceObject> samples = sender.samples().await(() -> report.progressed(Map.of()));
+          List<SourceObject> samples = listing.awaitSamples(() -> report.progressed(Map.of()));
           MountReadCheck.run(client, latest.getFileSystem(), source, target.existing(), samples);
         }
         if (!dryRun) {
           source = SourceRegistryClient.put(client, targetFileSystem(), source);
+          SourceRegistryClient.warnIfLimitedToToken(latest.getFileSystem(), source);
           Files.createDirectories(target.path());
         }
+        ImportTree.Builder tree =
+            request(from, target, delete ? patterns : ImportTree.getDefaultInstance())
+                .setSource(source);
+        tree.getSourceBuilder().getStoreBuilder().clearAccessKey().clearSecretKey();
         try (TreeJobHandle job =
             start(
                 dryRun ? target.existing() : target.path(),
-                request(source, from, target, patterns),
+                tree.build(),
                 !ImportSources.beforeMoves(latest.getFileSystem(), source).isEmpty())) {
-          sender.startSending(job);
-          return await(job, sender, report);
+          ImportSender.start(listing, job);
+          TreeStatus last = TreeJobRunner.await(job, report);
+          return finish(last, report, listing.exampleIfNoFileIncluded(), listing.failure());
         }
       }
+    }
+  }
+
+  /** Has the mount list a source that an admin has opened to this user. */
+  private int importWithoutToken(S3Prefix from, TreeDestination target, ImportTree patterns)
+      throws IOException {
+    if (access.changesAccess()) {
+      throw new IOException(
+          ("options for the credentials, region or addressing of a source need a token: omit them,"
+                  + " after an admin has opened the source with 'curvefs source set %s %s --allow-user USER'")
+              .formatted(targetFileSystem(), ShellQuoter.quote(from.toString())));
+    }
+    if (patterns.getSerializedSize() > PATTERN_BYTES_MAX) {
+      throw new IllegalArgumentException(
+          "without a token, the expanded patterns may have at most 62 KiB: use wildcards, or several imports");
+    }
+    boolean isNew = !dryRun && !Files.exists(target.path());
+    ImportOpenSource.Builder open =
+        ImportOpenSource.newBuilder()
+            .setTree(request(from, target, patterns))
+            .setBucket(from.bucket())
+            .setArchived(archived)
+            .setNoVersionIds(noVersionIds)
+            .setNoReadCheck(noReadCheck)
+            .setNewDestination(isNew);
+    Optional.ofNullable(access.endpoint()).ifPresent(open::setEndpoint);
+    TreeRequest request =
+        TreeRequest.newBuilder().setThreads(threads).setImportOpenSource(open).build();
+    if (isNew) {
+      Files.createDirectories(target.path());
+    }
+    boolean hasStarted = false;
+    try (ImportReport report = new ImportReport(Map::of, json, dryRun);
+        TreeJobHandle job =
+            TreeJobHandle.start(dryRun ? target.existing() : target.path(), request)) {
+      TreeStatus last = TreeJobRunner.await(job, report);
+      hasStarted = last.containsCounts(OpenSourceImportJob.STARTED);
+      if (!hasStarted) {
+        throw new IOException(
+            "nothing was imported: "
+                + TerminalEscaper.escape(TreeJobHandle.reason(last.getFailure())));
+      }
+      return finish(last, report, report.excludedExample(), null);
+    } finally {
+      if (isNew && !hasStarted) {
+        removeEmptyDirectories(target);
+      }
+    }
+  }
+
+  /** Removes the directories that a refused import has created. */
+  private static void removeEmptyDirectories(TreeDestination target) {
+    try {
+      for (Path path = target.path();
+          path != null && !path.equals(target.existing());
+          path = path.getParent()) {
+        Files.delete(path);
+      }
+    } catch (IOException ignored) {
+      // the directory is in use, and the cause of the refusal matters more
     }
   }
 
@@ -210,31 +289,19 @@ public final class ImportCommand extends MetaServerRequestCommand {
     return rules;
   }
 
-  /** A mistyped prefix must not look like a successful import. */
-  private static void requireObjects(PrefixListing listing, S3Prefix from) throws IOException {
-    if (listing.isEmpty()) {
-      throw new IOException(
-          "there are no objects under %s: check the prefix. To import a single object, give its directory and --include /NAME"
-              .formatted(from));
-    }
-  }
-
-  private ImportTree request(
-      ImportSource source, S3Prefix from, TreeDestination target, ImportTree patterns)
+  private ImportTree.Builder request(S3Prefix from, TreeDestination target, ImportTree patterns)
       throws IOException {
     ImportTree.Builder tree =
-        (delete ? patterns.toBuilder() : ImportTree.newBuilder())
-            .setSource(source)
+        patterns.toBuilder()
             .setPrefix(from.prefix())
             .setDelete(delete)
             .setDryRun(dryRun)
             .setNoDestination(dryRun && !Files.exists(target.path()))
             .setUmask(ProcessStatus.umask());
-    tree.getSourceBuilder().getStoreBuilder().clearAccessKey().clearSecretKey();
     for (Path point : MountTable.mountPointsBelow(target.mount(), target.path())) {
       tree.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
     }
-    return tree.build();
+    return tree;
   }
 
   /** An older mount would not recognize the files of a moved source, and replace them. */
@@ -254,20 +321,28 @@ public final class ImportCommand extends MetaServerRequestCommand {
     return job;
   }
 
-  private int await(TreeJobHandle job, ImportSender sender, ImportReport report)
+  /**
+   * Prints the result, and returns the exit status.
+   *
+   * @param example an excluded file, if no file was selected
+   * @param listingFailure why the command's own listing ended early
+   */
+  private int finish(
+      TreeStatus last,
+      ImportReport report,
+      @Nullable String example,
+      @Nullable Throwable listingFailure)
       throws IOException {
-    TreeStatus last = TreeJobRunner.await(job, report);
     report.printResult(!last.hasFailure());
     if (!last.hasFailure()) {
-      String example = sender.exampleIfNoFileIncluded();
       if (example != null && !(include.isEmpty() && exclude.isEmpty())) {
         report.warnNothingSelected(example);
       }
       return report.hasSkipped() ? 1 : 0;
     }
-    // If the listing fails, the job ends as if interrupted, and the sender knows why.
+    // If the listing fails, the job ends as if interrupted, and only the command knows why.
     Throwable cause =
-        last.getFailure().getErrno() == ErrorCode.EINTR.code() ? sender.failure() : null;
+        last.getFailure().getErrno() == ErrorCode.EINTR.code() ? listingFailure : null;
     if (cause != null && !(cause instanceof IOException)) {
       throw new IllegalStateException("listing the source failed unexpectedly", cause);
     }

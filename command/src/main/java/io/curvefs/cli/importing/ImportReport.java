@@ -7,6 +7,7 @@ import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.ImportJob;
+import io.curvefs.client.tree.ImportListing;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
@@ -14,12 +15,16 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** Prints the progress and the result of an import. Not thread-safe. */
 final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   private static final int LISTED_MAX = 10_000;
 
-  private final ImportSender sender;
+  /** Supplies the counts of the command's own listing; those of the mount's come with the job. */
+  private final Supplier<Map<String, Long>> listingCounts;
+
   private final boolean json;
   private final boolean dryRun;
   private final long begun = System.nanoTime();
@@ -28,25 +33,28 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   private final List<JsonObject> kept = new ArrayList<>();
   private final List<JsonObject> changes = new ArrayList<>();
   private Map<String, Long> counts = Map.of();
+  private @Nullable String excludedExample;
 
-  ImportReport(ImportSender sender, boolean json, boolean dryRun) {
-    this.sender = sender;
+  ImportReport(Supplier<Map<String, Long>> listingCounts, boolean json, boolean dryRun) {
+    this.listingCounts = listingCounts;
     this.json = json;
     this.dryRun = dryRun;
   }
 
   private long count(String name) {
-    return counts.getOrDefault(name, 0L);
+    return listingCounts.get().getOrDefault(name, counts.getOrDefault(name, 0L));
   }
 
   @Override
   public void progressed(Map<String, Long> latest) {
     counts = latest;
     long done = count(ImportJob.OBJECTS);
-    if (!sender.isListed()) {
-      progress.show("processed %d of %d objects listed so far".formatted(done, sender.included()));
-    } else if (done < sender.included()) {
-      progress.showTask("importing", done, sender.included());
+    if (count(ImportListing.COMPLETE) == 0) {
+      progress.show(
+          "processed %d of %d objects listed so far"
+              .formatted(done, count(ImportListing.INCLUDED)));
+    } else if (done < count(ImportListing.INCLUDED)) {
+      progress.showTask("importing", done, count(ImportListing.INCLUDED));
     } else {
       progress.showTask("finishing; files removed", count(ImportJob.REMOVED), 0);
     }
@@ -55,6 +63,10 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   @Override
   public void skipped(TreeProblem problem) {
     String path = problem.getPath().isEmpty() ? "." : problem.getPath().toStringUtf8();
+    if (problem.getExcludedExample()) {
+      excludedExample = path;
+      return;
+    }
     switch (problem.getKind()) {
       case SKIPPED, SNAPSHOT_DELETED, UNRECOGNIZED ->
           warn("skipped", skipped, path, problem.getDetail());
@@ -88,6 +100,11 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     System.err.println("curvefs: interrupted: run the same command again to resume");
   }
 
+  /** Returns an excluded file, if the mount's listing has selected none. */
+  @Nullable String excludedExample() {
+    return excludedExample;
+  }
+
   void warnNothingSelected(String example) {
     System.err.printf(
         "curvefs: warning: the filters select no file: patterns apply to paths below the prefix,"
@@ -108,8 +125,8 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
           new JsonObject()
               .with("complete", hasReachedEnd && !hasSkipped())
               .with("dry_run", dryRun)
-              .with("objects", sender.included() + sender.excluded())
-              .with("objects_excluded", sender.excluded())
+              .with("objects", count(ImportListing.INCLUDED) + count(ImportListing.EXCLUDED))
+              .with("objects_excluded", count(ImportListing.EXCLUDED))
               .with("files_added", count(ImportJob.ADDED))
               .with("files_updated", count(ImportJob.UPDATED))
               .with("bytes", count(ImportJob.BYTES))
@@ -138,7 +155,7 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     add(line, count(ImportJob.UNCHANGED), "unchanged");
     add(line, count(ImportJob.REMOVED), dryRun ? "to remove" : "removed");
     add(line, count(ImportJob.KEPT), "kept");
-    add(line, sender.excluded(), "excluded");
+    add(line, count(ImportListing.EXCLUDED), "excluded");
     add(line, count(TreeJobContext.SKIPPED), "skipped");
     System.out.println(line);
   }

@@ -137,7 +137,10 @@ public final class SourceMoveCheck {
 
   private static List<Failure> failures(ImportSource source, List<ImportedObject> objects)
       throws IOException {
-    FileSystem described = FileSystem.newBuilder().addSources(source).build();
+    // The user has asked for this move, so their credentials are used whoever registered the
+    // source.
+    FileSystem described =
+        FileSystem.newBuilder().addSources(source.toBuilder().clearToken()).build();
     List<Failure> failures = new ArrayList<>();
     try (SourceBuckets buckets =
             new SourceBuckets(() -> described, LIMITS, new ObjectStoreMetrics());

@@ -7,6 +7,7 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.AwsSettings;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -78,7 +79,19 @@ public final class SourceAccessOptions {
    *
    * @param latest the file system's routing, which has the keys
    */
-  public ImportSource resolve(Routing latest, S3Prefix url) throws IOException {
+  ImportSource resolve(Routing latest, S3Prefix url) throws IOException {
+    return resolve(latest, url, true);
+  }
+
+  /**
+   * Like {@link #resolve(Routing, S3Prefix)}, but without --endpoint it does not sign with this
+   * user's credentials for an endpoint that the holder of another token has chosen.
+   */
+  public ImportSource resolveForImport(Routing latest, S3Prefix url) throws IOException {
+    return resolve(latest, url, false);
+  }
+
+  private ImportSource resolve(Routing latest, S3Prefix url, boolean isSet) throws IOException {
     FileSystem fileSystem = latest.getFileSystem();
     SourceRegistryClient.requireSupport(latest);
     BucketResolver resolver = new BucketResolver(endpoint, region, profile);
@@ -86,7 +99,8 @@ public final class SourceAccessOptions {
     return resolver.locate(
         fileSystem,
         named != null ? named : registeredEndpoint(fileSystem, url),
-        (service, usesSettings) -> resolveAt(resolver, fileSystem, url, service, usesSettings));
+        (service, usesSettings) ->
+            resolveAt(resolver, fileSystem, url, service, usesSettings, isSet));
   }
 
   private ImportSource resolveAt(
@@ -94,7 +108,8 @@ public final class SourceAccessOptions {
       FileSystem fileSystem,
       S3Prefix url,
       String chosen,
-      boolean usesSettings)
+      boolean usesSettings,
+      boolean isSet)
       throws IOException {
     ObjectStoreConfig own = fileSystem.getObjectStore();
     // An empty endpoint stays if a source's id or the file system's keys depend on it.
@@ -113,6 +128,9 @@ public final class SourceAccessOptions {
       setCredentials(source, credentials(resolver.settings()));
     }
     applyTo(source);
+    if (!isSet && resolver.namedEndpoint() == null) {
+      SourcePolicy.DEFAULT.require(fileSystem, source.build());
+    }
     S3Location found =
         resolver.probe(
             S3Location.of(source.build()),
@@ -121,15 +139,26 @@ public final class SourceAccessOptions {
             !source.getStore().hasVirtualHost());
     source.getStoreBuilder().setEndpoint(found.endpoint()).setRegion(found.region());
     if (!source.build().equals(base)) { // other options for a part of a source make a new one
-      source.setPrefix(url.prefix());
+      source.setPrefix(url.prefix()).clearToken();
+    } else if (isSet) {
+      source.clearToken(); // the coordinator then records this command's token
     }
     source.getStoreBuilder().setVirtualHost(found.virtualHost());
     return source.setId(ImportSources.idIn(fileSystem, source.build())).build();
   }
 
   /** Returns the value of {@code --endpoint}, if it was given. */
-  @Nullable String endpoint() {
+  public @Nullable String endpoint() {
     return endpoint;
+  }
+
+  /** Whether any option but {@code --endpoint}, which only selects a source, was given. */
+  public boolean changesAccess() {
+    return hasCredentialOption()
+        || profile != null
+        || region != null
+        || requesterPays != null
+        || addressing.virtualHost() != null;
   }
 
   /**
@@ -140,7 +169,7 @@ public final class SourceAccessOptions {
       FileSystem fileSystem, ImportSource registered, String service, String bucket)
       throws IOException {
     BucketResolver resolver = new BucketResolver(service, region, profile);
-    ImportSource.Builder source = registered.toBuilder();
+    ImportSource.Builder source = registered.toBuilder().clearToken();
     ObjectStoreConfig.Builder store = source.getStoreBuilder();
     if (!service.equals(store.getEndpoint())) {
       store.setEndpoint(service.isEmpty() ? S3Location.awsEndpoint(store.getRegion()) : service);

@@ -15,6 +15,8 @@ import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Routing;
+import io.curvefs.proto.SourceUsers;
+import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.util.Comparator;
@@ -71,14 +73,17 @@ public final class SourceCommand {
         JsonOutput.print(sources.stream().map(SourceListCommand::toJson).toList());
         return 0;
       }
-      TextTable table = new TextTable("SOURCE", "ENDPOINT", "CREDENTIALS", "ID");
+      TextTable table =
+          new TextTable("SOURCE", "ENDPOINT", "CREDENTIALS", "ID", "OPEN TO", "TOKEN");
       for (ImportSource source : sources) {
         table.row(
             ImportSources.url(source),
             S3Location.of(source).display(),
             credentials(source)
                 + (source.getStore().getOptions().getRequesterPays() ? ", requester pays" : ""),
-            source.getId());
+            source.getId(),
+            SourceUserOptions.describe(source.getUsers()),
+            source.getToken() == 0 ? "admin" : AccessToken.idText(source.getToken()));
       }
       System.out.print(table);
       return 0;
@@ -94,6 +99,13 @@ public final class SourceCommand {
           .with("region", source.getStore().getRegion())
           .with("credentials", credentials(source))
           .with("requester_pays", source.getStore().getOptions().getRequesterPays())
+          .with(
+              "allowed_uids",
+              source.getUsers().getUidsList().stream().map(Integer::toUnsignedLong).toList())
+          .with(
+              "allowed_gids",
+              source.getUsers().getGidsList().stream().map(Integer::toUnsignedLong).toList())
+          .with("token", source.getToken() == 0 ? "admin" : AccessToken.idText(source.getToken()))
           .with("created", TimeFormat.instant(source.getCreated()).toString());
     }
 
@@ -111,7 +123,7 @@ public final class SourceCommand {
   @Command(
       name = "set",
       description = {
-        "Replace the credentials of a source, move a source, or register a source.",
+        "Register a source, open it to users, replace its credentials, or move it.",
         "The source is listed with the new credentials first. Mounts use them within seconds.",
         "A move first reads a sample of the source's objects at the new location."
       })
@@ -123,16 +135,22 @@ public final class SourceCommand {
 
     @Mixin private SourceMoveOptions move;
 
+    @Mixin private SourceUserOptions users;
+
     @Override
     public Integer call() throws IOException {
       S3Prefix typed = S3Prefix.parse(url);
       try (AdminClient client = connect()) {
         Routing latest = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
         if (move.isMove()) {
+          if (users.isGiven()) {
+            throw new IllegalArgumentException(
+                "move a source and change its users in two commands");
+          }
           move.move(client, latest.getFileSystem(), typed, access);
           return 0;
         }
-        ImportSource source = access.resolve(latest, typed);
+        ImportSource source = resolve(latest, typed);
         ImportSource registered =
             ImportSources.covering(
                     latest.getFileSystem(),
@@ -140,22 +158,47 @@ public final class SourceCommand {
                     typed.bucket(),
                     typed.prefix())
                 .orElse(null);
+        if (registered != null
+            && !registered.getPrefix().equals(typed.prefix())
+            && users.isGiven()) {
+          // A part of a source is opened as a source of its own, with the same credentials.
+          source = source.toBuilder().setPrefix(typed.prefix()).build();
+          registered = null;
+        }
         if (registered != null && !registered.getPrefix().equals(typed.prefix())) {
           throw new IOException(
               "%s is part of the source %s: name that one"
                   .formatted(typed, ImportSources.url(registered)));
         }
-        ImportSource stored = SourceRegistryClient.put(client, name, source);
+        SourceUsers before =
+            registered == null ? SourceUsers.getDefaultInstance() : registered.getUsers();
+        ImportSource stored =
+            users.isGiven()
+                ? SourceRegistryClient.put(client, name, source, users.applyTo(before))
+                : SourceRegistryClient.put(client, name, source);
+        SourceRegistryClient.warnIfLimitedToToken(latest.getFileSystem(), stored);
         if (registered == null) {
           System.out.println("registered " + describe(stored) + " as a new source");
           suggestMove(latest.getFileSystem(), stored);
         } else if (stored.equals(registered)) {
-          System.out.println(describe(stored) + " is unchanged, and can be listed");
+          System.out.println(
+              describe(stored) + " is unchanged" + (users.isGiven() ? "" : ", and can be listed"));
         } else {
           System.out.println("updated " + describe(stored) + "; mounts switch within seconds");
         }
       }
       return 0;
+    }
+
+    /** Changing only the users does not contact the source, so that it can always be closed. */
+    private ImportSource resolve(Routing latest, S3Prefix typed) throws IOException {
+      if (users.isGiven() && !access.changesAccess()) {
+        FileSystem fileSystem = latest.getFileSystem();
+        if (!SourceRegistryClient.matching(fileSystem, typed, access.endpoint()).isEmpty()) {
+          return SourceRegistryClient.find(fileSystem, typed, access.endpoint()).get(0);
+        }
+      }
+      return access.resolve(latest, typed);
     }
 
     private void suggestMove(FileSystem before, ImportSource added) {

@@ -3,6 +3,8 @@ package io.curvefs.cli.source;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.client.text.ShellQuoter;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -15,6 +17,8 @@ import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.proto.SourceUsers;
+import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.util.List;
@@ -57,6 +61,42 @@ public final class SourceRegistryClient {
         .getSource();
   }
 
+  /** Like {@link #put}, and replaces who may import from the source. Needs an admin token. */
+  static ImportSource put(
+      AdminClient client, String fileSystem, ImportSource source, SourceUsers users)
+      throws IOException {
+    PutSourceRequest.Builder put =
+        PutSourceRequest.newBuilder()
+            .setKnowsMovedSources(true)
+            .setFileSystem(fileSystem)
+            .setSource(source)
+            .setUsers(users);
+    String remedy = "upgrade them to open a source to users";
+    ImportSource stored =
+        client
+            .callCoordinatorIfSupported(CoordinateRequest.newBuilder().setPutSource(put), remedy)
+            .getSource();
+    if (!stored.getUsers().equals(users)) {
+      throw new IOException("the metaservers run an older version: " + remedy);
+    }
+    return stored;
+  }
+
+  /** Warns if mounts with other tokens will not read the source. */
+  public static void warnIfLimitedToToken(FileSystem fileSystem, ImportSource source) {
+    boolean readersUseChain =
+        source.getInheritsKeys()
+            && fileSystem.hasReadOnlyKeys()
+            && fileSystem.getReadOnlyKeys().getAccessKey().isEmpty();
+    if (source.getToken() != 0 && (ImportSources.usesHostCredentials(source) || readersUseChain)) {
+      System.err.printf(
+          "curvefs: warning: only mounts with token %s use their host's AWS credentials for this source. For all mounts, an admin runs:%n  curvefs source set %s %s%n",
+          AccessToken.idText(source.getToken()),
+          fileSystem.getName(),
+          TerminalEscaper.escape(ShellQuoter.quote(ImportSources.url(source))));
+    }
+  }
+
   /** Registers a source of a dump under the id that its extents refer to. Idempotent. */
   public static void restore(AdminClient client, String fileSystem, ImportSource source)
       throws IOException {
@@ -66,6 +106,9 @@ public final class SourceRegistryClient {
             .setFileSystem(fileSystem)
             .setSource(source)
             .setRestores(ImportSources.needsStoredId(source));
+    if (source.hasUsers()) {
+      put.setUsers(source.getUsers());
+    }
     ImportSource stored =
         client
             .callCoordinatorIfSupported(
@@ -93,14 +136,7 @@ public final class SourceRegistryClient {
    */
   static List<ImportSource> find(FileSystem fileSystem, S3Prefix url, @Nullable String endpoint)
       throws IOException {
-    List<ImportSource> found =
-        fileSystem.getSourcesList().stream()
-            .filter(source -> ImportSources.url(source).equals(url.toString()))
-            .filter(
-                source ->
-                    endpoint == null
-                        || ImportSources.isSameEndpoint(endpoint, source.getStore().getEndpoint()))
-            .toList();
+    List<ImportSource> found = matching(fileSystem, url, endpoint);
     if (found.isEmpty()) {
       throw new IOException(
           "'%s' has no source %s%s: see 'curvefs source list %s'"
@@ -114,6 +150,18 @@ public final class SourceRegistryClient {
       throw ambiguous(url);
     }
     return found;
+  }
+
+  /** Like {@link #find}, but the result may be empty or have several locations. */
+  static List<ImportSource> matching(
+      FileSystem fileSystem, S3Prefix url, @Nullable String endpoint) {
+    return fileSystem.getSourcesList().stream()
+        .filter(source -> ImportSources.url(source).equals(url.toString()))
+        .filter(
+            source ->
+                endpoint == null
+                    || ImportSources.isSameEndpoint(endpoint, source.getStore().getEndpoint()))
+        .toList();
   }
 
   /**

@@ -23,8 +23,41 @@ public final class UserNames {
     if (uids.isEmpty()) {
       return names; // getent would list all users
     }
-    List<String> command = new ArrayList<>(List.of("getent", "passwd"));
-    uids.stream().distinct().limit(UIDS_MAX).forEach(uid -> command.add(uid.toString()));
+    for (String[] fields :
+        entries("passwd", uids.stream().distinct().limit(UIDS_MAX).map(String::valueOf).toList())) {
+      names.putIfAbsent(Long.parseLong(fields[2]), fields[0]);
+    }
+    return names;
+  }
+
+  /** Returns the id of a user that is given by name or number. */
+  public static int uidOf(String user) {
+    return idOf("passwd", "user", user);
+  }
+
+  /** Returns the id of a group that is given by name or number. */
+  public static int gidOf(String group) {
+    return idOf("group", "group", group);
+  }
+
+  private static int idOf(String database, String kind, String name) {
+    if (name.matches("[0-9]{1,10}") && Long.parseLong(name) <= 0xffff_ffffL) {
+      return Integer.parseUnsignedInt(name);
+    }
+    return entries(database, List.of(name)).stream()
+        .filter(fields -> !name.startsWith("-")) // getent takes it for an option
+        .map(fields -> (int) Long.parseLong(fields[2]))
+        .findFirst()
+        .orElseThrow(
+            () ->
+                new IllegalArgumentException(
+                    "this host knows no %s '%s': give the numeric id".formatted(kind, name)));
+  }
+
+  /** Returns the fields of each entry. The first is its name, and the third its id. */
+  private static List<String[]> entries(String database, List<String> keys) {
+    List<String> command = new ArrayList<>(List.of("getent", database));
+    command.addAll(keys);
     String entries;
     try {
       Process getent =
@@ -33,14 +66,12 @@ public final class UserNames {
           .execute(getent.toHandle()::destroyForcibly);
       entries = new String(getent.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
     } catch (IOException e) {
-      return names; // a minimal container has no getent
+      return List.of(); // a minimal container has no getent
     }
-    for (String entry : entries.lines().toList()) {
-      String[] fields = entry.split(":", -1);
-      if (fields.length > 3 && fields[2].matches("[0-9]{1,10}")) {
-        names.putIfAbsent(Long.parseLong(fields[2]), fields[0]);
-      }
-    }
-    return names;
+    return entries
+        .lines()
+        .map(entry -> entry.split(":", -1))
+        .filter(fields -> fields.length > 3 && fields[2].matches("[0-9]{1,10}"))
+        .toList();
   }
 }

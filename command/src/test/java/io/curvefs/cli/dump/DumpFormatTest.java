@@ -231,6 +231,33 @@ class DumpFormatTest {
   }
 
   @Test
+  void a_source_keeps_its_users_and_its_token() throws IOException {
+    ImportSource.Builder source =
+        ImportSource.newBuilder()
+            .setId(ImportSources.id("", "datasets", ""))
+            .setToken(0xabcdef012345L);
+    source.getStoreBuilder().setBucket("datasets").setRegion("us-east-1").setVirtualHost(false);
+    source.getUsersBuilder().addUids(1000).addUids(-2).addGids(50);
+    DumpHeader header =
+        new DumpHeader(
+            "train",
+            HEADER.uuid(),
+            HEADER.cluster(),
+            TIME,
+            HEADER.bucket(),
+            0,
+            false,
+            0,
+            77,
+            null,
+            List.of(DumpedSource.of(source.build())));
+
+    assertThat(reader(write(header, List.of(ROOT))).header().sources())
+        .map(DumpedSource::toSource)
+        .containsExactly(source.build());
+  }
+
+  @Test
   void version_2_with_imported_files_is_frozen() throws IOException {
     DumpedSource source =
         new DumpedSource(

@@ -87,6 +87,24 @@ class SourceCommandTest extends InspectionFixture {
   }
 
   @Test
+  void a_source_is_opened_and_closed_without_contacting_it() throws IOException {
+    register();
+    assertThat(set(URL + "val/", "--allow-user", "7").out()).contains("registered " + URL + "val/");
+    s3.requireKeys(S3Credentials.of("other-key", "other-secret"));
+
+    assertThat(set(URL, "--allow-user", "root,1000", "--allow-group", "50").exit()).isZero();
+    assertThat(curvefs("source", "list", fileSystem).out())
+        .contains("uid:0,uid:1000,gid:50", "uid:7");
+    assertThat(set(URL, "--allow-user", "no-such-user").err()).contains("give the numeric id");
+    assertThat(set(URL, "--remove-user", "0,1000", "--remove-group", "50").exit()).isZero();
+
+    assertThat(sources())
+        .filteredOn(ImportSource::hasUsers)
+        .extracting(ImportSource::getPrefix)
+        .containsExactly("set/val/");
+  }
+
+  @Test
   void keys_are_checked_before_they_are_replaced_and_are_never_printed() throws IOException {
     s3.requireKeys(S3Credentials.of("first-key", "first-secret"));
     assertThat(

@@ -485,7 +485,7 @@ class ArchitectureTest {
                                       "io.curvefs.cli.manual"))
                               .or(
                                   nameMatching(
-                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|SourceMoveOptions|VolumeFsCreateOptions)([$].*)?")))))
+                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|SourceMoveOptions|SourceUserOptions|VolumeFsCreateOptions)([$].*)?")))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage("picocli..");

@@ -234,7 +234,7 @@ public final class MountProcess implements AutoCloseable {
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs.reads()::closeUnopened);
       opened(vfs.locks());
-      opened(trees).serve(new TreeServices(namespace, vfs));
+      opened(trees).serve(new TreeServices(namespace, vfs, options.sourcePolicy()));
       vfs.setOpenListener(warmup);
       path.register(registry);
       MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);

@@ -122,7 +122,12 @@ final class ObjectDataPath implements DataPath {
           store.throttleImports(
               new ImportedBlockLoader(
                   namespace.meta(),
-                  opened(new SourceBuckets(this.fileSystem, limits(options), store.metrics())),
+                  opened(
+                      new SourceBuckets(
+                          this.fileSystem,
+                          limits(options),
+                          store.metrics(),
+                          options.sourcePolicy())),
                   journal == null ? bucket : Writeback.source(journal, bucket)));
       MemoryTier memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);

@@ -59,13 +59,28 @@ public final class ImportJob implements TreeJob {
 
   @Override
   public void run(TreeJobContext job) throws IOException {
-    ImportContext context = new ImportContext(job, mount, request, source());
+    run(job, source(), () -> read(job.input()));
+  }
+
+  /** Supplies the pages of a listing, up to the one that completes it. */
+  @FunctionalInterface
+  interface PageSupplier {
+    ImportPage next() throws IOException;
+  }
+
+  /** Imports from a source that the caller may use. */
+  void run(TreeJobContext job, ImportSource source, PageSupplier pages) throws IOException {
+    if (!request.getPrefix().startsWith(source.getPrefix())
+        || (request.getNoDestination() && !request.getDryRun())) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    ImportContext context = new ImportContext(job, mount, request, source);
     ImportDirectories directories = new ImportDirectories(context);
     ImportSweep sweep = new ImportSweep(context);
     CopyDirectory root = directories.open("");
     TaskGroup workers = job.newGroup();
     for (boolean isComplete = false; !isComplete; ) {
-      ImportPage page = read(job.input());
+      ImportPage page = pages.next();
       isComplete = page.getComplete();
       workers.run(() -> importPage(context, directories, page.getEntriesList()));
     }
@@ -97,14 +112,9 @@ public final class ImportJob implements TreeJob {
 
   private ImportSource source() throws ErrorCodeException {
     ImportSource source = request.getSource();
-    if (!request.getDryRun()) {
-      source = registeredSource(mount, source.getId(), source.getNonce());
-    }
-    if (!request.getPrefix().startsWith(source.getPrefix())
-        || (request.getNoDestination() && !request.getDryRun())) {
-      throw new ErrorCodeException(ErrorCode.EINVAL);
-    }
-    return source;
+    return request.getDryRun()
+        ? source
+        : registeredSource(mount, source.getId(), source.getNonce());
   }
 
   private static ImportPage read(InputStream input) throws IOException {
@@ -179,7 +189,7 @@ public final class ImportJob implements TreeJob {
    * Returns why a key cannot be a path, or null. Keys are never normalized, so that no two of them
    * map to one file. A final slash marks a directory.
    */
-  private static @Nullable String pathProblem(String path) {
+  static @Nullable String pathProblem(String path) {
     if (path.indexOf('\0') >= 0) {
       return "the key contains a NUL character";
     }

@@ -3,17 +3,21 @@ package io.curvefs.client.tree;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.s3.SourceReadProbe;
 import io.curvefs.proto.CheckSource;
+import io.curvefs.proto.ImportSource;
 import java.io.IOException;
 import java.time.Duration;
 
 /** Checks before an import that this mount can read the source. */
 record SourceCheckJob(TreeServices mount, CheckSource request) implements TreeJob {
-  private static final Duration TIMEOUT = Duration.ofSeconds(10);
+  static final Duration TIMEOUT = Duration.ofSeconds(10);
 
   @Override
   public void run(TreeJobContext job) throws IOException {
+    ImportSource source =
+        ImportJob.registeredSource(mount, request.getSource(), request.getNonce());
+    mount.sources().require(mount.namespace().meta().latestFileSystem(), source);
     SourceReadProbe.run(
-        ImportJob.registeredSource(mount, request.getSource(), request.getNonce()),
+        source,
         request.getSamplesList().stream()
             .map(
                 one ->

@@ -217,6 +217,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case IMPORT_MOVED_OBJECTS -> new ImportJob(mount, request.getImportMovedObjects());
       case LIST_TRASH -> new TrashListJob(mount.namespace());
       case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
+      case IMPORT_OPEN_SOURCE -> new OpenSourceImportJob(mount, request.getImportOpenSource());
       case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
       case DIFF_SNAPSHOT ->
           new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));

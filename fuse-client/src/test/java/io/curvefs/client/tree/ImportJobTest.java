@@ -13,12 +13,14 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportEntry;
+import io.curvefs.proto.ImportOpenSource;
 import io.curvefs.proto.ImportPage;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportTree;
@@ -27,6 +29,7 @@ import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.RollBackTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SnapshotTree;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.ByteArrayOutputStream;
@@ -418,6 +421,54 @@ class ImportJobTest {
         .hasMessageContaining("not registered");
 
     assertThat(tree()).isEmpty();
+  }
+
+  @CanIgnoreReturnValue
+  private TreeStatus runWithoutToken(ImportTree.Builder tree) throws IOException {
+    ImportOpenSource open =
+        ImportOpenSource.newBuilder().setBucket("datasets").setTree(tree).build();
+    TreeJobContext job = new TreeJobContext(caller, destination, threads);
+    job.run(new OpenSourceImportJob(services(), open));
+    return job.status();
+  }
+
+  @Test
+  void the_mount_lists_a_source_for_the_users_to_whom_it_is_open() throws IOException {
+    mount.vfs.attributes().set(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(01777));
+    String blocks = mount.meta.fileSystem().getUuid() + "/";
+    try (MemoryS3Server s3 = MemoryS3Server.start()) {
+      for (String key : List.of("set/a", "set/b.tmp", "next/c", blocks + "block")) {
+        s3.bucket("datasets").put(key, "x");
+      }
+      PutSourceRequest.Builder put =
+          PutSourceRequest.newBuilder()
+              .setKnowsMovedSources(true)
+              .setFileSystem(mount.meta.fileSystem().getName())
+              .setUsers(SourceUsers.newBuilder().addGids(30));
+      put.getSourceBuilder()
+          .setStore(cluster.bucket().toBuilder().setBucket("datasets").setEndpoint(s3.endpoint()));
+      ImportSource source =
+          cluster.coordinate(CoordinateRequest.newBuilder().setPutSource(put)).getSource();
+      ImportTree.Builder tree = ImportTree.newBuilder().setPrefix("set/").addExclude("*.tmp");
+      caller = USER;
+      assertThatThrownBy(() -> runWithoutToken(tree))
+          .hasMessageContaining("s3://datasets/set/ --allow-user 10");
+
+      caller = new JobCaller(10, 20, Set.of(30), 0, true);
+      assertThat(runWithoutToken(tree).getCountsMap()).containsEntry(ImportListing.EXCLUDED, 1L);
+      assertThat(find("a")).extracting("uid", "gid").containsExactly(10, 20);
+      assertThatThrownBy(() -> runWithoutToken(tree.clone().setPrefix("set/../next/")))
+          .hasMessageContaining("'..'");
+      runWithoutToken(tree.clone().setPrefix(blocks));
+      // An open source does not let the caller supply keys.
+      request.setSource(source.toBuilder().clearNonce());
+      assertThatThrownBy(() -> run("forged")).hasMessageContaining("not registered");
+      assertThat(tree()).containsExactly("a");
+
+      cluster.coordinate(
+          CoordinateRequest.newBuilder().setPutSource(put.setUsers(SourceUsers.newBuilder())));
+      assertThatThrownBy(() -> runWithoutToken(tree)).hasMessageContaining("not open to you");
+    }
   }
 
   @Test

@@ -10,6 +10,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.util.List;
 import java.util.stream.Stream;
@@ -109,7 +110,8 @@ public final class BucketBackupRows {
 
   private static ImportSource allowed(ImportSource source) {
     String accessKey = source.getStore().getAccessKey().isEmpty() ? "" : OMITTED_KEY;
-    return ImportSource.newBuilder()
+    return ImportSources.withUsers(ImportSource.newBuilder(), source.getUsers())
+        .setToken(source.getToken())
         .setId(source.getId())
         .setStore(allowed(source.getStore()).setAccessKey(accessKey))
         .setPrefix(source.getPrefix())

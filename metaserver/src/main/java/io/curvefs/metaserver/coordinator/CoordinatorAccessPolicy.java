@@ -44,7 +44,9 @@ final class CoordinatorAccessPolicy {
               && covers(grant, request.getOpenSession().getFileSystem(), tables);
       case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
       case CLOSE_SESSION -> mayClose(grant, tables.session(request.getCloseSession().getSession()));
-      case PUT_SOURCE -> mayChange(grant, request.getPutSource().getFileSystem(), tables);
+      case PUT_SOURCE ->
+          !request.getPutSource().hasUsers()
+              && mayChange(grant, request.getPutSource().getFileSystem(), tables);
       case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
       case MOVE_SOURCES -> mayChange(grant, request.getMoveSources().getFileSystem(), tables);
       case VIEW ->

@@ -177,9 +177,9 @@ public final class CoordinatorService {
       case SET_SMALL_WRITES ->
           coordinator.read(
               tables -> smallWrites.set(leaderTerm, tables, request.getSetSmallWrites()));
-      case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource());
+      case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource(), caller.getGrant());
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
-      case MOVE_SOURCES -> sources.move(leaderTerm, request.getMoveSources());
+      case MOVE_SOURCES -> sources.move(leaderTerm, request.getMoveSources(), caller.getGrant());
       case VIEW -> views.handle(leaderTerm, request.getView());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());

@@ -13,10 +13,13 @@ final class FileSystemSecrets {
 
   /** Returns the file system with the secrets that a token may have. */
   static FileSystem visibleTo(Grant grant, FileSystem fileSystem) {
-    if (!grant.getReadOnly()) {
-      return fileSystem;
-    }
     FileSystem.Builder visible = fileSystem.toBuilder();
+    if (fileSystem.getSourcesCount() > 0) {
+      visible.setCallerToken(grant.getId());
+    }
+    if (!grant.getReadOnly()) {
+      return visible.build();
+    }
     // a nonce lets its holder import through another user's writable mount
     visible.getSourcesBuilderList().forEach(ImportSource.Builder::clearNonce);
     if (!fileSystem.hasReadOnlyKeys()) {

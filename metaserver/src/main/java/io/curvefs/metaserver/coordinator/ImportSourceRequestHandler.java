@@ -9,6 +9,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.MoveSources;
 import io.curvefs.proto.MoveSourcesRequest;
@@ -18,8 +19,11 @@ import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.RemoveSource;
 import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SourceUsers;
+import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.slice.ImportSources;
 import java.security.SecureRandom;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -33,12 +37,20 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
   /** Bounds the routing. A prefix alone may have 1024 bytes. */
   private static final int SOURCE_BYTES_MAX = 4096;
 
+  private static final int USERS_MAX = 256;
+
   private static final SecureRandom RANDOM = new SecureRandom();
 
   CompletableFuture<CoordinateReply> put(
-      Coordinator.LeaderTerm leaderTerm, PutSourceRequest request) throws ErrorCodeException {
-    ImportSource given = request.getSource();
+      Coordinator.LeaderTerm leaderTerm, PutSourceRequest request, Grant grant)
+      throws ErrorCodeException {
+    ImportSource given = request.getSource().toBuilder().clearUsers().build();
     validate(given);
+    if (request.getUsers().getUidsCount() + request.getUsers().getGidsCount() > USERS_MAX) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_OBJECT_STORE,
+          "a source can be open to at most " + USERS_MAX + " users and groups: use a common group");
+    }
     if (request.getRestores() && given.getId() <= 0) {
       throw new ErrorCodeException(ErrorCode.BAD_OBJECT_STORE, "a source's id must be positive");
     }
@@ -60,6 +72,26 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
           if (!request.getRestores()) {
             source.setId(ImportSources.idIn(fileSystem, given)).clearFormerLocations();
           }
+          ImportSource registered =
+              ImportSources.find(fileSystem, source.getId())
+                  .filter(one -> ImportSources.haveSameLocation(one, given))
+                  .orElse(ImportSource.getDefaultInstance());
+          SourceUsers users = request.hasUsers() ? request.getUsers() : registered.getUsers();
+          ImportSources.withUsers(source, users);
+          boolean isSameAccess = hasSameAccess(registered, given);
+          if (!GrantChecks.isAdmin(grant)) {
+            // 'source set' clears the token, to take a source over from another token.
+            boolean takesOver = registered.getToken() != 0 && given.getToken() == 0;
+            source.setToken(isSameAccess && !takesOver ? registered.getToken() : grant.getId());
+          }
+          // Every import registers its source, and must not undo a concurrent change of its users.
+          if (isSameAccess
+              && !request.hasUsers()
+              && source.getToken() == registered.getToken()
+              && ImportSources.atLocationOf(fileSystem, given).size() == 1) {
+            return CompletableFuture.completedFuture(
+                CoordinateReply.newBuilder().setSource(registered).build());
+          }
           PutSource.Builder put =
               PutSource.newBuilder().setFileSystem(fileSystem.getId()).setSource(source);
           CoordinatorChange.Builder change = CoordinatorChange.newBuilder().setPutSource(put);
@@ -74,7 +106,7 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
   }
 
   CompletableFuture<CoordinateReply> move(
-      Coordinator.LeaderTerm leaderTerm, MoveSourcesRequest request) {
+      Coordinator.LeaderTerm leaderTerm, MoveSourcesRequest request, Grant grant) {
     String name = request.getFileSystem();
     return coordinator.read(
         tables -> {
@@ -82,7 +114,7 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
           MoveSources.Builder move =
               MoveSources.newBuilder()
                   .setFileSystem(fileSystem.getId())
-                  .addAllSources(request.getSourcesList());
+                  .addAllSources(targets(fileSystem, request.getSourcesList(), grant));
           return coordinator.change(
               leaderTerm,
               checkedMove(
@@ -92,6 +124,38 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
                   tables),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
+  }
+
+  /** A moved source keeps its users. Unless an admin moves it, it records the caller's token. */
+  private static List<ImportSource> targets(
+      FileSystem fileSystem, List<ImportSource> requested, Grant grant) {
+    List<ImportSource> targets = new ArrayList<>();
+    for (ImportSource given : requested) {
+      ImportSource registered =
+          ImportSources.find(fileSystem, given.getId()).orElse(ImportSource.getDefaultInstance());
+      ImportSource.Builder target =
+          ImportSources.withUsers(given.toBuilder(), registered.getUsers());
+      if (GrantChecks.isAdmin(grant)) {
+        targets.add(target.build());
+      } else if (!hasSameAccess(registered, given)) {
+        targets.add(target.setToken(grant.getId()).build());
+      }
+    }
+    return targets;
+  }
+
+  /** Whether both descriptions make a mount send the same requests with the same credentials. */
+  private static boolean hasSameAccess(ImportSource registered, ImportSource given) {
+    ObjectStoreConfig.Builder store = given.getStore().toBuilder();
+    if (given.getInheritsKeys()) {
+      store
+          .setAccessKey(registered.getStore().getAccessKey())
+          .setSecretKey(registered.getStore().getSecretKey());
+    }
+    return registered.getStore().equals(store.build())
+        && registered.getInheritsKeys() == given.getInheritsKeys()
+        && registered.getAnonymous() == given.getAnonymous()
+        && registered.getProfile().equals(given.getProfile());
   }
 
   /** Returns a change that moves sources, marked with the format version that it needs. */
@@ -164,12 +228,13 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
     if (given.getAnonymous() && (given.getInheritsKeys() || !store.getAccessKey().isEmpty())) {
       throw new ErrorCodeException(ErrorCode.BAD_OBJECT_STORE, "an anonymous source has no keys");
     }
-    if (given.toBuilder().clearFormerLocations().build().getSerializedSize() > SOURCE_BYTES_MAX) {
+    if (given.toBuilder().clearFormerLocations().clearUsers().build().getSerializedSize()
+        > SOURCE_BYTES_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_OBJECT_STORE,
           "the source's prefix, endpoint and keys exceed " + SOURCE_BYTES_MAX + " bytes");
     }
-    if (given.getSerializedSize() > 2 * SOURCE_BYTES_MAX) {
+    if (given.toBuilder().clearUsers().build().getSerializedSize() > 2 * SOURCE_BYTES_MAX) {
       throw new ErrorCodeException(
           ErrorCode.BAD_OBJECT_STORE, "the source's former locations are too long");
     }

@@ -19,6 +19,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.TransactionId;
 import java.io.IOException;
 import java.io.InputStream;
@@ -181,7 +182,11 @@ class BucketBackupsTest {
             .setBackupIntervalSeconds(60)
             .setReadOnlyKeys(BucketKeys.newBuilder().setAccessKey("SECRET").setSecretKey("SECRET"))
             .addSources(
-                ImportSource.parseFrom(unknownField).toBuilder().setStore(keys).setNonce(secret))
+                ImportSource.parseFrom(unknownField).toBuilder()
+                    .setStore(keys)
+                    .setNonce(secret)
+                    .setToken(7)
+                    .setUsers(SourceUsers.newBuilder().addGids(50)))
             .build();
     TransactionId id = TransactionId.getDefaultInstance();
     BackupRow prepared =
@@ -216,6 +221,8 @@ class BucketBackupsTest {
     FileSystem stored = bucket.manifest(bucket.list().get(0)).getFileSystem();
     assertThat(stored.toByteString().toString(ISO_8859_1)).doesNotContain("SECRET");
     assertThat(stored.getBackupIntervalSeconds()).isEqualTo(60);
+    assertThat(stored.getSources(0).getToken()).isEqualTo(7);
+    assertThat(stored.getSources(0).getUsers().getGidsList()).containsExactly(50);
     assertThat(stored.getObjectStore().getOptions().getSse()).isEqualTo("s3");
     assertThat(stored.getSources(0).getStore().getAccessKey())
         .isEqualTo(BucketBackupRows.OMITTED_KEY);

@@ -21,6 +21,7 @@ import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ImportSources;
 import java.util.List;
@@ -249,6 +250,59 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     assertThatThrownBy(() -> ask(removing(source).setAsker(reader)))
         .hasMessageContaining("permission denied");
     assertThat(sources()).containsExactly(source);
+  }
+
+  private Asker.Builder writer(long token) throws Exception {
+    return Asker.newBuilder()
+        .setGrant(
+            Grant.newBuilder()
+                .setId(token)
+                .setFileSystem(routing("a").getFileSystem().getId())
+                .setFileSystemName("a"));
+  }
+
+  @Test
+  void a_source_records_the_lesser_token_that_last_chose_its_location_or_credentials()
+      throws Exception {
+    heartbeat(1, ServerFeatures.CURRENT);
+    ImportSource.Builder source = source("set/", "").setAnonymous(true).setProfile("lab");
+    source.getStoreBuilder().clearAccessKey();
+    ImportSource trusted = ask(putting("a", source)).getSource();
+    assertThat(trusted.getToken()).isZero();
+    assertThat(ask(putting("a", source).setAsker(writer(7))).getSource()).isEqualTo(trusted);
+
+    CoordinateRequest.Builder old = putting("a", source.clone().setProfile("admin"));
+    old.getPutSourceBuilder().clearKnowsMovedSources();
+    assertThat(ask(old.setAsker(writer(7))).getSource().getToken()).isEqualTo(7);
+    assertThat(
+            ask(putting("a", source.clone().setToken(9)).setAsker(writer(8)))
+                .getSource()
+                .getToken())
+        .isEqualTo(8);
+    assertThat(ask(putting("a", source).setAsker(writer(9))).getSource().getToken()).isEqualTo(9);
+    assertThat(ask(putting("a", source)).getSource()).isEqualTo(trusted);
+
+    ask(moving(trusted, "copy").setAsker(writer(7)));
+    assertThat(sources()).extracting(ImportSource::getToken).containsExactly(7L);
+  }
+
+  @Test
+  void only_an_admin_changes_the_users_of_a_source() throws Exception {
+    heartbeat(1, ServerFeatures.CURRENT);
+    SourceUsers users = SourceUsers.newBuilder().addUids(10).addGids(20).build();
+    SourceUsers others = SourceUsers.newBuilder().addUids(11).build();
+    CoordinateRequest.Builder opening = putting("a", source("set/", "one"));
+    opening.getPutSourceBuilder().setUsers(users);
+    assertThatThrownBy(() -> ask(opening.clone().setAsker(writer(7))))
+        .hasMessageContaining("permission denied");
+    ImportSource open = ask(opening).getSource();
+
+    ask(putting("a", source("set/", "two").setUsers(others)).setAsker(writer(7)));
+    ask(moving(open.toBuilder().setUsers(others).build(), "copy").setAsker(writer(7)));
+
+    assertThat(sources()).extracting(ImportSource::getUsers).containsExactly(users);
+    assertThat(ask(putting("a", source("new/", "one").setUsers(others))).getSource().hasUsers())
+        .isFalse();
   }
 
   @Test

@@ -25,8 +25,20 @@ public final class SourceBuckets implements AutoCloseable {
   private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
 
-  /** By source id. Entries are added under this object's lock. */
-  private final Map<Integer, S3SourceBucket> buckets = new ConcurrentHashMap<>();
+  private final SourcePolicy policy;
+
+  /**
+   * A request looks up its endpoint and its credentials separately. One bucket therefore never
+   * changes between the host's credentials and others, which any write token can send anywhere.
+   */
+  private record BucketKey(int source, boolean usesHostCredentials) {
+    static BucketKey of(ImportSource source) {
+      return new BucketKey(source.getId(), ImportSources.usesHostCredentials(source));
+    }
+  }
+
+  /** Entries are added under this object's lock. */
+  private final Map<BucketKey, S3SourceBucket> buckets = new ConcurrentHashMap<>();
 
   @GuardedBy("this")
   private boolean closed;
@@ -40,6 +52,16 @@ public final class SourceBuckets implements AutoCloseable {
    */
   public SourceBuckets(
       Supplier<FileSystem> fileSystem, S3ConnectionLimits limits, ObjectStoreMetrics metrics) {
+    this(fileSystem, limits, metrics, SourcePolicy.DEFAULT);
+  }
+
+  /** Creates the buckets of a mount, whose options give the policy. */
+  public SourceBuckets(
+      Supplier<FileSystem> fileSystem,
+      S3ConnectionLimits limits,
+      ObjectStoreMetrics metrics,
+      SourcePolicy policy) {
+    this.policy = policy;
     this.fileSystem = fileSystem;
     this.limits = limits;
     this.metrics = metrics;
@@ -65,14 +87,17 @@ public final class SourceBuckets implements AutoCloseable {
 
   private ImportSource sourceOf(ImportedObject object) throws ObjectStoreException {
     FileSystem known = fileSystem.get();
-    return ImportSources.find(known, object.getSource())
-        .orElseThrow(
-            () ->
-                new ObjectStoreException(
-                    Kind.REJECTED,
-                    ("the source of imported object '%s' is not registered: see `curvefs source list"
-                            + " %s`, and register it again with `curvefs source set`")
-                        .formatted(object.getKey(), known.getName())));
+    ImportSource source =
+        ImportSources.find(known, object.getSource())
+            .orElseThrow(
+                () ->
+                    new ObjectStoreException(
+                        Kind.REJECTED,
+                        ("the source of imported object '%s' is not registered: see `curvefs source list"
+                                + " %s`, and register it again with `curvefs source set`")
+                            .formatted(object.getKey(), known.getName())));
+    policy.require(known, source);
+    return source;
   }
 
   private static ObjectVersion version(ImportSource source, ImportedObject object)
@@ -89,7 +114,7 @@ public final class SourceBuckets implements AutoCloseable {
   }
 
   private S3SourceBucket bucket(ImportSource source) throws ObjectStoreException {
-    S3SourceBucket bucket = buckets.get(source.getId());
+    S3SourceBucket bucket = buckets.get(BucketKey.of(source));
     return bucket != null ? bucket : open(source);
   }
 
@@ -99,18 +124,22 @@ public final class SourceBuckets implements AutoCloseable {
           Kind.REJECTED, "reading " + ImportSources.url(source) + " failed: the store is closed");
     }
     return buckets.computeIfAbsent(
-        source.getId(), id -> new S3SourceBucket(new CurrentLocation(source), limits, metrics));
+        BucketKey.of(source),
+        key -> new S3SourceBucket(new CurrentLocation(source), limits, metrics));
   }
 
-  /** The location of one source. Keeps the last one if the source is removed during a request. */
+  /**
+   * The location of one source. Keeps the last one if the source is removed or refused during a
+   * request.
+   */
   private final class CurrentLocation implements Supplier<S3Location> {
     private record Resolved(FileSystem from, S3Location location) {}
 
-    private final int id;
+    private final BucketKey key;
     private volatile Resolved last;
 
     CurrentLocation(ImportSource source) {
-      this.id = source.getId();
+      this.key = BucketKey.of(source);
       this.last = new Resolved(FileSystem.getDefaultInstance(), S3Location.of(source));
     }
 
@@ -123,7 +152,10 @@ public final class SourceBuckets implements AutoCloseable {
         known =
             new Resolved(
                 current,
-                ImportSources.find(current, id).map(S3Location::of).orElse(known.location));
+                ImportSources.find(current, key.source())
+                    .filter(one -> BucketKey.of(one).equals(key) && policy.allows(current, one))
+                    .map(S3Location::of)
+                    .orElse(known.location));
         last = known;
       }
       return known.location;

@@ -52,6 +52,24 @@ final class MountOptionCatalog {
           "list_snapshots",
           "include the directories DIR.snapshots and .snapshots in listings; programs that walk"
               + " a tree then also find the files of its snapshots");
+  static final MountOptionDefinition<List<String>> SOURCE_PROFILES =
+      MOUNTING.add(
+          "source_profiles",
+          OptionSyntax.NAMES,
+          "any",
+          "AWS profiles that import sources may use, or none; chain stands for the credential chain");
+  static final MountOptionDefinition<List<String>> SOURCE_ENDPOINTS =
+      MOUNTING.add(
+          "source_endpoints",
+          OptionSyntax.NAMES,
+          "any",
+          "URLs at which import sources are read besides the file system's own, or none; aws stands for AWS S3");
+  static final MountOptionDefinition<List<String>> SOURCE_TOKENS =
+      MOUNTING.add(
+          "source_tokens",
+          OptionSyntax.NAMES,
+          "none",
+          "ids of the tokens whose import sources may use this host's AWS credentials, or any; admin tokens and the mount's own always may");
   static final MountOptionDefinition<Boolean> IDMAP =
       MOUNTING.toggle(
           "idmap",

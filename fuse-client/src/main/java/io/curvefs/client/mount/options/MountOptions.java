@@ -1,6 +1,7 @@
 package io.curvefs.client.mount.options;
 
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
@@ -70,6 +71,7 @@ public record MountOptions(
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
     isOn(MountOptionCatalog.NO_RESTART, given); // rejects a value
+    sourcePolicy(given); // rejects an empty value
     requireMinimum(MountOptionCatalog.MEMORY_LIMIT, given);
     requireMinimum(MountOptionCatalog.MEMORY_BUDGET, given);
     requireMinimum(MountOptionCatalog.UPLOAD_LIMIT, given);
@@ -219,6 +221,18 @@ public record MountOptions(
   /** Whether listings include snapshot directories. */
   public boolean listsSnapshots() {
     return isOn(MountOptionCatalog.LIST_SNAPSHOTS, given);
+  }
+
+  /** Returns which import sources the mount may contact. */
+  public SourcePolicy sourcePolicy() {
+    return sourcePolicy(given);
+  }
+
+  private static SourcePolicy sourcePolicy(Map<String, String> given) {
+    return new SourcePolicy(
+        MountOptionCatalog.SOURCE_TOKENS.valueIn(given),
+        MountOptionCatalog.SOURCE_PROFILES.valueIn(given),
+        MountOptionCatalog.SOURCE_ENDPOINTS.valueIn(given));
   }
 
   /** Returns the upload limit, or 0 if there is none. */

@@ -57,6 +57,14 @@ record OptionSyntax<T>(
   static final OptionSyntax<HostPort> ADDRESS =
       new OptionSyntax<>("HOST:PORT", "", OptionSyntax::address);
 
+  /** URLs contain colons, and commas separate the options. */
+  static final OptionSyntax<List<String>> NAMES =
+      new OptionSyntax<>(
+          "A[+B...]",
+          "",
+          (name, text) ->
+              text.equals("none") ? List.of() : List.of(present(name, text).split("[+]", -1)));
+
   private static String present(String name, String text) {
     if (text.isEmpty()) {
       throw new IllegalArgumentException("option " + name + " needs a value: " + name + "=...");

@@ -1,4 +1,4 @@
-package io.curvefs.cli.importing;
+package io.curvefs.client.tree;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package io.curvefs.cli.importing;
+package io.curvefs.client.tree;
 
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.SourceObject;

@@ -1,4 +1,4 @@
-package io.curvefs.cli.importing;
+package io.curvefs.client.tree;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -8,7 +8,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.stream.IntStream;
 
-/** Picks the objects for a {@link MountReadCheck} from a running listing. Thread-safe. */
+/** Picks the objects for the read check from a running listing. Thread-safe. */
 final class ReadSamples {
   private static final int SAMPLES_MAX = 8;
   private static final int PROGRESS_MILLIS = 100;
