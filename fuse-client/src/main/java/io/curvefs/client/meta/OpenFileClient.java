@@ -61,6 +61,7 @@ public final class OpenFileClient {
                   Open.newBuilder()
                       .setInode(inode.value())
                       .setNumber(number)
+                      .setReopens(openFiles.isOpen(inode))
                       .setKnowsSnapshots(true));
       Deadline deadline = mutations.deadline();
       ReadResponse response =

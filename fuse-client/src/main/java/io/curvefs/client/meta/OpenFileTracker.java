@@ -292,6 +292,13 @@ final class OpenFileTracker {
     return isReportingCloses || !closed.isEmpty();
   }
 
+  boolean isOpen(InodeId inode) {
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      return stripe.open.containsKey(inode);
+    }
+  }
+
   /** Whether the file is open but may not have been reported to the metaservers. */
   boolean isUnreported(@Nullable InodeId inode) {
     if (inode == null) {

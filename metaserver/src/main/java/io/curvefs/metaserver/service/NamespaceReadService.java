@@ -446,7 +446,10 @@ record NamespaceReadService(
     Open open = request.getOpen();
     int fileSystem = request.getTarget().getFileSystem();
     FileKey file = new FileKey(fileSystem, new InodeId(open.getInode()));
-    boolean heldAlready = leadership.opens().isOpenBy(file, session);
+    // Until a session has reported its open files to this leader, its request is the only evidence.
+    boolean heldAlready =
+        (open.getReopens() && !leadership.opens().isReported(session))
+            || leadership.opens().isOpenBy(file, session);
     if (!leadership.opens().open(file, session, open.getNumber())) {
       return retryLater(
           group,

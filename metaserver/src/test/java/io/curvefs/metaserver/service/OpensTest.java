@@ -24,8 +24,12 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Open;
 import io.curvefs.proto.OpenInode;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
+import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
@@ -117,6 +121,46 @@ class OpensTest {
                 new SessionOpenInodeTracker.FileKey(LocalGroup.FILE_SYSTEM, created), SESSION))
         .isTrue();
     assertThat(opens.size()).isEqualTo(1);
+  }
+
+  @Test
+  void an_unlinked_open_file_can_be_reopened_before_a_new_leader_has_the_sessions_report()
+      throws Exception {
+    ByteString name = ByteString.copyFromUtf8("f");
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(InodeId.ROOT.value())
+            .setName(name)
+            .setType(FileType.REGULAR)
+            .setOpenNumber(1);
+    long file = mutate(1, MutateRequest.newBuilder().setCreate(create)).getInode().getId();
+    mutate(
+        2,
+        MutateRequest.newBuilder()
+            .setUnlink(Unlink.newBuilder().setParent(InodeId.ROOT.value()).setName(name)));
+    local.restart();
+
+    Open.Builder open = Open.newBuilder().setInode(file).setNumber(2).setKnowsSnapshots(true);
+    assertThatThrownBy(() -> open(open))
+        .satisfies(
+            failure ->
+                assertThat(((ErrorCodeException) failure.getCause()).errorCode())
+                    .isEqualTo(ErrorCode.ENOENT));
+    assertThat(open(open.setNumber(3).setReopens(true)).getInodes(0).getNlink()).isZero();
+  }
+
+  private MutateReply mutate(long sequence, MutateRequest.Builder request) throws Exception {
+    request.setTarget(TARGET).setTime(WallClock.SYSTEM.now()).setSequence(sequence);
+    return service
+        .mutate(local.group(), request.build(), Deadline.in(Duration.ofSeconds(30)))
+        .get(60, TimeUnit.SECONDS);
+  }
+
+  private ReadReply open(Open.Builder open) throws Exception {
+    ReadRequest request = ReadRequest.newBuilder().setTarget(TARGET).setOpen(open).build();
+    return service
+        .read(local.group(), request, Deadline.in(Duration.ofSeconds(30)))
+        .get(60, TimeUnit.SECONDS);
   }
 
   @Test
