@@ -250,7 +250,11 @@ public final class TrashPathFinder {
     return totals[0];
   }
 
-  /** Lists the entries that had a path, what was directly inside them, and the entries below it. */
+  /**
+   * Lists the entries that had a path, what was directly inside them, and the entries below it.
+   *
+   * @throws ErrorCodeException EACCES if the path is a directory that the caller may not list
+   */
   public void list(ByteString path, ListingVisitor visitor) throws IOException {
     SameNameVisitor lines =
         same -> {
@@ -263,6 +267,12 @@ public final class TrashPathFinder {
       if (removed.isDirectory()) {
         visitChildren(removed, lines);
       }
+    }
+    Inode start = resolve(FileNameCodec.names(path), false);
+    if (start != null && isDirectory(start) && !scope.caller().may(start, JobCaller.READ)) {
+      throw new ErrorCodeException(
+          ErrorCode.EACCES,
+          "permission denied: you may not list this directory; name a path below it");
     }
     visitBelow(path, lines);
   }

@@ -219,6 +219,7 @@ class TrashJobsTest {
     assertThat(list(BOB, "")).containsExactly("/outer/inner/f");
 
     chmod(outer, 0711);
+    assertThatThrownBy(() -> list(BOB, "/outer")).hasMessageContaining("name a path below it");
     assertThat(list(BOB, "")).isEmpty();
     assertThat(list(BOB, "/outer/inner")).containsExactly("/outer/inner/f");
 
