@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Warms the shared cache and trains. Five minutes before the time limit, the job saves a checkpoint and requeues itself.
-#   CURVEFS_SOURCE=HOST:PORT/FSNAME sbatch train.sbatch DATASET RUN [OPTION OF resumable.py...]
-# Submit it from this directory. DATASET and RUN are directories, relative to the root of the file system.
+#   CURVEFS_DIR=DIR sbatch train.sbatch DATASET RUN [OPTION OF resumable.py...]                  on the administrator's mount
+#   CURVEFS_SOURCE=HOST:PORT/FSNAME sbatch train.sbatch DATASET RUN [OPTION OF resumable.py...]  mounts with your token
+# Submit it from this directory. DATASET and RUN are directories, relative to DIR or to the root of the file system.
 #SBATCH --nodes=2
 #SBATCH --ntasks-per-node=1
 #SBATCH --time=04:00:00

@@ -15,15 +15,26 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(900)
 class SlurmTest {
   @Test
-  void the_example_saves_at_the_time_limit_resumes_and_saves_when_cancelled() {
+  void the_example_runs_on_the_administrators_mount_without_a_token() {
+    assertThat(saveResumeAndCancel("admin").lines()).contains("mounts by the job: 0", "token: no");
+  }
+
+  @Test
+  void the_example_mounts_for_itself_with_a_token() {
+    assertThat(saveResumeAndCancel("job").lines()).contains("mounts by the job: 8", "token: yes");
+  }
+
+  /** Checks that the job saves at the time limit, resumes, and saves again when cancelled. */
+  private static String saveResumeAndCancel(String mounter) {
     String output =
         Shell.bash(
             Checkout.HOME,
             """
             bin/install-packages test slurmctld:slurmctld slurmd:slurmd slurm-client:sbatch munge:munge
             exec unshare --net --uts --pid --mount-proc --kill-child \\
-              end-to-end/src/test/resources/slurm/run-example "$PWD"
-            """);
+              end-to-end/src/test/resources/slurm/run-example "$PWD" %s
+            """
+                .formatted(mounter));
     System.out.println(output);
 
     for (int rank = 0; rank < 2; rank++) {
@@ -34,6 +45,7 @@ class SlurmTest {
       assertThat(output).contains("rank-%d.json:{\"step\": %d,".formatted(rank, saved.get(1)));
     }
     assertThat(output.lines()).contains("mounts left: 0", "local files: 0");
+    return output;
   }
 
   private static List<Integer> numbersAfter(String prefix, String output) {
