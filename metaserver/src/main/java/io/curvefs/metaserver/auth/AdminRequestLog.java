@@ -17,11 +17,14 @@ import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,10 +43,14 @@ final class AdminRequestLog {
   private static final Set<String> PUBLIC_TEXTS =
       Set.of("name", "file_system", "file_system_name", "cluster", "bucket", "prefix", "host");
   private static final int TEXT_LENGTH_MAX = 200;
+  private static final int LIST_LENGTH_MAX = 100;
 
   private final LongSupplier nanoTime;
-  private String lastLine = "";
+  private String lastRequest = "";
   private long lastNanos;
+
+  /** The results of the last request that are logged. A restore alternates between several. */
+  private final Set<String> loggedResults = new HashSet<>();
 
   AdminRequestLog(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
@@ -68,15 +75,16 @@ final class AdminRequestLog {
     if (error == ErrorCode.NOT_LEADER || error == ErrorCode.WRONG_GROUP) {
       return; // the caller repeats the request at another server
     }
-    String line =
-        "%s from %s: %s: %s"
-            .formatted(
-                name(caller), caller.getAddress(), action, error == null ? "ok" : error.name());
+    String request = "%s from %s: %s".formatted(name(caller), caller.getAddress(), action);
     long now = nanoTime.getAsLong();
-    if (!line.equals(lastLine) || now - lastNanos >= REPEAT_NANOS) {
-      lastLine = line;
+    if (!request.equals(lastRequest) || now - lastNanos >= REPEAT_NANOS) {
+      lastRequest = request;
       lastNanos = now;
-      log.info("{}", line);
+      loggedResults.clear();
+    }
+    String result = error == null ? "ok" : error.name();
+    if (loggedResults.add(result)) {
+      log.info("{}: {}", request, result);
     }
   }
 
@@ -181,7 +189,7 @@ final class AdminRequestLog {
     return request.getField(field) instanceof Message arguments ? kind + fields(arguments) : kind;
   }
 
-  /** Formats the fields that are set and cannot be secret. Omits lists. */
+  /** Formats the fields that are set and cannot be secret. Omits lists, except of numbers. */
   private static String fields(Message message) {
     StringBuilder text = new StringBuilder();
     for (Map.Entry<FieldDescriptor, Object> field : message.getAllFields().entrySet()) {
@@ -196,13 +204,23 @@ final class AdminRequestLog {
           String start = string.substring(0, Math.min(string.length(), TEXT_LENGTH_MAX));
           text.append(' ').append(name).append('=').append(start.replaceAll("[^!-~]", "?"));
         }
-      } else if (!field.getKey().isRepeated()
-          && field.getKey().getJavaType() != FieldDescriptor.JavaType.BYTE_STRING) {
+      } else if (value instanceof List<?> list) {
+        if (field.getKey().getJavaType() == FieldDescriptor.JavaType.INT) {
+          text.append(' ').append(name).append('=').append(numbers(list));
+        }
+      } else if (field.getKey().getJavaType() != FieldDescriptor.JavaType.BYTE_STRING) {
         text.append(' ').append(name).append('=');
         text.append(value instanceof Integer number ? Integer.toUnsignedString(number) : value);
       }
     }
     return text.toString();
+  }
+
+  private static String numbers(List<?> list) {
+    return list.stream()
+        .limit(LIST_LENGTH_MAX)
+        .map(number -> Integer.toUnsignedString((Integer) number))
+        .collect(Collectors.joining(",", "", list.size() > LIST_LENGTH_MAX ? ",..." : ""));
   }
 
   private static String lowerCase(Enum<?> kind) {

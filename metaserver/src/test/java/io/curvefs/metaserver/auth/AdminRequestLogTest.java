@@ -14,7 +14,9 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.auth.GrantChecks;
 import java.util.List;
@@ -100,5 +102,29 @@ class AdminRequestLogTest {
     }
 
     assertThat(lines()).hasSize(2);
+  }
+
+  @Test
+  void batches_with_alternating_results_get_one_line_for_each_result() {
+    for (int batch = 0; batch < 50; batch++) {
+      succeed(END_GRACE);
+      fail(ErrorCode.EEXIST);
+    }
+
+    assertThat(lines()).hasSize(2);
+  }
+
+  @Test
+  void a_line_names_the_users_and_groups_of_a_source() {
+    SourceUsers.Builder users = SourceUsers.newBuilder().addUids(1000).addUids(-2).addGids(50);
+    succeed(
+        CoordinateRequest.newBuilder()
+            .setPutSource(PutSourceRequest.newBuilder().setUsers(users))
+            .build());
+
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .endsWith(": put_source uids=1000,4294967294 gids=50: ok");
   }
 }
