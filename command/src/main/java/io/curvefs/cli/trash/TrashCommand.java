@@ -87,13 +87,7 @@ public final class TrashCommand {
     try {
       return command.connect(name, "curvefs trash " + verb);
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.NO_TOKEN) {
-        throw e;
-      }
-      throw new ErrorCodeException(
-          ErrorCode.NO_TOKEN,
-          "%s; without a token, use 'curvefs trash %s PATH' with a path in a mount, such as ./data"
-              .formatted(e.getMessage(), verb));
+      throw MetaServerRequestCommand.suggestPathForm(e, "trash " + verb + " PATH");
     }
   }
 
@@ -193,7 +187,7 @@ public final class TrashCommand {
             deleter.hasUid() ? Long.toString(uid) : "unknown",
             orDash(deleter.getHost()),
             orDash(deleter.getJob()),
-            printable(found) + (line.getType() == FileType.DIRECTORY ? "/" : ""));
+            TerminalEscaper.escape(found) + (line.getType() == FileType.DIRECTORY ? "/" : ""));
         return;
       }
       described.add(
@@ -210,10 +204,6 @@ public final class TrashCommand {
               .withIf(!deleter.getHost().isEmpty(), "host", deleter.getHost())
               .withIf(!deleter.getJob().isEmpty(), "job", deleter.getJob()));
     }
-  }
-
-  private static String printable(String path) {
-    return TerminalEscaper.escape(path.replace("\n", "\\n"));
   }
 
   @Command(
@@ -368,7 +358,7 @@ public final class TrashCommand {
     /** Prints a failure; {@code listed} is the argument of the suggested {@code trash list}. */
     private void reportFailure(String path, int errno, String listed) {
       failures++;
-      System.err.println("curvefs: " + printable(path + " " + reason(errno, listed)));
+      System.err.println("curvefs: " + TerminalEscaper.escape(path + " " + reason(errno, listed)));
     }
 
     private String reason(int errno, String listed) {

@@ -34,8 +34,8 @@ public final class TrashClient {
   }
 
   /**
-   * Returns the directories from which entries were moved to the trash, except directories that are
-   * in the trash themselves. The result may include directories that no longer exist.
+   * Returns the directories from which entries were moved to the trash, including those that are in
+   * the trash themselves or no longer exist.
    */
   public List<InodeId> directories() throws ErrorCodeException {
     Set<Long> found = new TreeSet<>();
@@ -46,13 +46,6 @@ public final class TrashClient {
         reply.getInodesList().forEach(inode -> found.add(inode.getTrashed().getParent()));
         after = reply.getTrashAfter();
       } while (!after.isEmpty());
-    }
-    for (FetchedAttributes fetched :
-        meta.reads().inodes(found.stream().map(InodeId::new).toList())) {
-      Attributes known = fetched.attributes();
-      if (known.nlink() == 0) {
-        found.remove(known.id().value());
-      }
     }
     return found.stream().map(InodeId::new).toList();
   }

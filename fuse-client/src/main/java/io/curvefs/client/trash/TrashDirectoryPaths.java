@@ -16,6 +16,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds the paths of the directories that have entries in the trash. Reads their ancestors in
@@ -32,17 +33,15 @@ final class TrashDirectoryPaths {
   private final Map<Long, Map<Long, Inode>> children = new HashMap<>();
 
   private final Map<InodeId, ByteString> paths = new HashMap<>();
+  private final Set<InodeId> removed = new HashSet<>();
 
   private TrashDirectoryPaths(NamespaceClient namespace, TrashScope scope) {
     this.namespace = namespace;
     this.scope = scope;
   }
 
-  /**
-   * Returns the paths of those wanted directories at or below {@code start} that the caller can
-   * find and may search. The result also has their ancestors.
-   */
-  static Map<InodeId, ByteString> find(
+  /** Searches for the wanted directories at or below {@code start}. */
+  static TrashDirectoryPaths find(
       NamespaceClient namespace,
       TrashScope scope,
       List<InodeId> wanted,
@@ -52,7 +51,17 @@ final class TrashDirectoryPaths {
     TrashDirectoryPaths search = new TrashDirectoryPaths(namespace, scope);
     search.readWithAncestors(wanted);
     search.descend(start, startPath);
-    return search.paths;
+    return search;
+  }
+
+  /** Returns null unless the caller can find the directory and may search it. */
+  @Nullable ByteString pathOf(InodeId directory) {
+    return paths.get(directory);
+  }
+
+  /** Whether a directory is in the trash itself. */
+  boolean isRemoved(InodeId directory) {
+    return removed.contains(directory);
   }
 
   private void readWithAncestors(List<InodeId> wanted) throws ErrorCodeException {
@@ -62,7 +71,9 @@ final class TrashDirectoryPaths {
       scope.cancellation().check();
       int to = Math.min(queue.size(), from + INODES_PER_READ);
       for (Inode directory : namespace.remover().inodes(queue.subList(from, to)).values()) {
-        if (directory.getNlink() > 0 && directory.getId() != InodeId.ROOT.value()) {
+        if (directory.getNlink() == 0) {
+          removed.add(new InodeId(directory.getId()));
+        } else if (directory.getId() != InodeId.ROOT.value()) {
           children
               .computeIfAbsent(directory.getParent(), parent -> new HashMap<>())
               .put(directory.getId(), directory);

@@ -192,13 +192,16 @@ public final class TrashPathFinder {
       return;
     }
     List<InodeId> candidates = trash.directories();
-    Map<InodeId, ByteString> paths =
+    TrashDirectoryPaths paths =
         TrashDirectoryPaths.find(namespace, scope, candidates, start, joined(names));
-    ByteString otherwise = names.isEmpty() && scope.equals(TrashScope.ALL) ? UNKNOWN : null;
+    boolean showsUnknown = names.isEmpty() && scope.equals(TrashScope.ALL);
     Map<ByteString, List<InodeId>> directories =
         new TreeMap<>(ByteString.unsignedLexicographicalComparator());
     for (InodeId directory : candidates) {
-      ByteString where = paths.containsKey(directory) ? paths.get(directory) : otherwise;
+      ByteString where = paths.pathOf(directory);
+      if (where == null && showsUnknown && !paths.isRemoved(directory)) {
+        where = UNKNOWN;
+      }
       if (where != null) {
         directories.computeIfAbsent(where, w -> new ArrayList<>()).add(directory);
       }
