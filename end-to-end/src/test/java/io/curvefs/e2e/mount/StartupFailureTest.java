@@ -68,4 +68,12 @@ class StartupFailureTest {
     assertThat(Shell.bash(directory, "stat -c %a log log.1 log.2 target").lines())
         .containsExactly("600", "600", "644", "644");
   }
+
+  @Test
+  void others_can_enter_a_log_directory_that_root_creates() throws IOException {
+    mount("CURVEFS_JAVA_FLAGS=-Xms1k -Xmx1k", "norestart,log_file=" + directory + "/logs/log");
+    String mode = Shell.bash(directory, "id -u").equals("0\n") ? "755" : "700";
+    assertThat(Shell.bash(directory, "stat -c %a logs logs/log").lines())
+        .containsExactly(mode, "600");
+  }
 }
