@@ -29,6 +29,9 @@ public final class ObjectKeys {
               + UUID
               + ")/data/[0-9a-f]{2}/([0-7][0-9a-f]{15})_(0|[1-9][0-9]{0,9})_([1-9][0-9]{0,9})");
 
+  private static final Pattern BLOCK_OR_BACKUP =
+      Pattern.compile(BLOCK.pattern() + "|" + UUID + "/meta/[0-9]{8}T[0-9]{6}[.][0-9]{3}Z/");
+
   /** 2^64 divided by the golden ratio: multiplying by it scatters neighbours and strides alike. */
   private static final long SCATTER = 0x9E3779B97F4A7C15L;
 
@@ -66,6 +69,14 @@ public final class ObjectKeys {
     long slice = Long.parseLong(matcher.group(2), 16);
     DataObjectKey block = new DataObjectKey(matcher.group(1), slice, (int) index, (int) length);
     return block(block).equals(key) ? Optional.of(block) : Optional.empty();
+  }
+
+  /**
+   * Whether a key names a block or a backup of any file system, or a copy of one under some prefix.
+   */
+  public static boolean isBlockOrBackup(String key) {
+    return (key.contains("/data/") || key.contains("/meta/"))
+        && BLOCK_OR_BACKUP.matcher(key).find();
   }
 
   /** Key of the object that marks a prefix as a CurveFS file system. */

@@ -155,6 +155,7 @@ public final class OpenSourceImportJob implements TreeJob {
       String key = tree.getPrefix() + path;
       return !key.startsWith(own)
           && !(isOwnBucket && FILE_SYSTEM_PREFIX.matcher(key).lookingAt())
+          && !ObjectKeys.isBlockOrBackup(key)
           && patterns.accepts(path);
     };
   }

@@ -13,6 +13,7 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.CloneTree;
@@ -440,6 +441,12 @@ class ImportJobTest {
       for (String key : List.of("set/a", "set/b.tmp", "next/c", blocks + "block")) {
         s3.bucket("datasets").put(key, "x");
       }
+      String other = "0190a5c2-7b1e-7c33-9d4f-2b6a8e1c5d70";
+      for (String copy : List.of("", "replica/")) {
+        s3.bucket("datasets").put(copy + ObjectKeys.block(other, 1, 0, 1), "x");
+        s3.bucket("datasets").put(copy + other + "/meta/20261228T211900.123Z/000000", "x");
+      }
+      s3.bucket("datasets").put(other + "/meta/info.json", "x");
       PutSourceRequest.Builder put =
           PutSourceRequest.newBuilder()
               .setKnowsMovedSources(true)
@@ -464,6 +471,12 @@ class ImportJobTest {
       request.setSource(source.toBuilder().clearNonce());
       assertThatThrownBy(() -> run("forged")).hasMessageContaining("not registered");
       assertThat(tree()).containsExactly("a");
+      // The blocks and backups of another file system are left out, but not similar keys.
+      assertThat(runWithoutToken(tree.clone().setPrefix(other + "/")).getCountsMap())
+          .containsEntry(ImportListing.EXCLUDED, 2L);
+      assertThat(runWithoutToken(tree.clone().setPrefix("replica/")).getCountsMap())
+          .containsEntry(ImportListing.EXCLUDED, 2L);
+      assertThat(tree()).contains("meta/info.json");
 
       cluster.coordinate(
           CoordinateRequest.newBuilder().setPutSource(put.setUsers(SourceUsers.newBuilder())));
