@@ -165,6 +165,15 @@ public final class ImportSources {
         : source.getStore().getAccessKey().isEmpty();
   }
 
+  /** Whether some mounts read the source only if they use the token that registered it. */
+  public static boolean isLimitedToToken(FileSystem fileSystem, ImportSource source) {
+    boolean readersUseChain =
+        source.getInheritsKeys()
+            && fileSystem.hasReadOnlyKeys()
+            && fileSystem.getReadOnlyKeys().getAccessKey().isEmpty();
+    return source.getToken() != 0 && (usesHostCredentials(source) || readersUseChain);
+  }
+
   /** Sets who may import from a source. The field is absent if nobody may. */
   public static ImportSource.Builder withUsers(ImportSource.Builder source, SourceUsers users) {
     return users.getUidsCount() + users.getGidsCount() == 0

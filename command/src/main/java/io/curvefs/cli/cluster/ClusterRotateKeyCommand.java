@@ -77,6 +77,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
         System.out.println(describe(ClientsCommand.listClients(client, "")));
       } else {
         rotate(client, graceSeconds);
+        SourceTokenWarnings.print(SourceTokenWarnings.find(client, "", any -> true));
       }
     }
     return 0;

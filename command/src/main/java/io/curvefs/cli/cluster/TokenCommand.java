@@ -121,6 +121,8 @@ final class TokenCommand {
             readOnly ? ReadOnlyTokenWarnings.find(client, grant.getFileSystemName()) : List.of();
         AccessToken token = create(client, grant, note);
         warnings.forEach(warning -> System.err.println("curvefs: warning: " + warning));
+        SourceTokenWarnings.print(
+            SourceTokenWarnings.find(client, grant.getFileSystemName(), any -> true));
         if (json) {
           JsonOutput.print(toJson(token.grant()).with("token", token.text()));
         } else {
@@ -207,8 +209,11 @@ final class TokenCommand {
     public Integer call() throws IOException {
       long id = id();
       try (AdminClient client = connect()) {
+        // first, because the command may revoke its own token
+        List<String> warnings = SourceTokenWarnings.find(client, "", token -> token == id);
         client.callCoordinatorIfSupported(
             CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+        SourceTokenWarnings.print(warnings);
       }
       System.out.println("token " + AccessToken.idText(id) + " is revoked");
       return 0;

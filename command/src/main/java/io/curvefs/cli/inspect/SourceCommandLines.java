@@ -15,6 +15,13 @@ public final class SourceCommandLines {
         .formatted(fileSystem, word(ImportSources.url(source)), endpoint(source));
   }
 
+  /** Returns the command that registers the source unchanged, with the caller's token. */
+  public static String register(String fileSystem, ImportSource source) {
+    return "curvefs source set %s %s --endpoint %s"
+        .formatted(
+            fileSystem, word(ImportSources.url(source)), word(source.getStore().getEndpoint()));
+  }
+
   /** Returns the command that moves the source to an endpoint. */
   public static String move(String fileSystem, ImportSource source, String newEndpoint) {
     return "curvefs source set %s %s --endpoint %s --new-endpoint %s"

@@ -1,10 +1,9 @@
 package io.curvefs.cli.source;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.client.text.ShellQuoter;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -84,16 +83,11 @@ public final class SourceRegistryClient {
 
   /** Warns if mounts with other tokens will not read the source. */
   public static void warnIfLimitedToToken(FileSystem fileSystem, ImportSource source) {
-    boolean readersUseChain =
-        source.getInheritsKeys()
-            && fileSystem.hasReadOnlyKeys()
-            && fileSystem.getReadOnlyKeys().getAccessKey().isEmpty();
-    if (source.getToken() != 0 && (ImportSources.usesHostCredentials(source) || readersUseChain)) {
+    if (ImportSources.isLimitedToToken(fileSystem, source)) {
       System.err.printf(
-          "curvefs: warning: only mounts with token %s use their host's AWS credentials for this source. For all mounts, an admin runs:%n  curvefs source set %s %s%n",
+          "curvefs: warning: only mounts with token %s use their host's AWS credentials for this source. For all mounts, an admin runs:%n  %s%n",
           AccessToken.idText(source.getToken()),
-          fileSystem.getName(),
-          TerminalEscaper.escape(ShellQuoter.quote(ImportSources.url(source))));
+          SourceCommandLines.register(fileSystem.getName(), source));
     }
   }
 

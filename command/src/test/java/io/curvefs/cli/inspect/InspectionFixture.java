@@ -75,7 +75,7 @@ public abstract class InspectionFixture {
   protected InodeId root;
   protected ObjectStore store;
   protected UncachedMetadataReader reads;
-  private AdminClient client;
+  protected AdminClient client;
 
   @BeforeAll
   static void startCluster(@TempDir Path temporary) throws IOException {

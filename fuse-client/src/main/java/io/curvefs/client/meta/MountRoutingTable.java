@@ -15,6 +15,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -53,6 +55,24 @@ final class MountRoutingTable {
 
   void update(Routing latest) {
     routing = latest;
+  }
+
+  /**
+   * Adds the tokens that fetched earlier routings to a new one, so that replacing the mount's token
+   * does not interrupt reads from the import sources that those tokens registered.
+   */
+  Routing withFormerTokens(Routing latest) {
+    FileSystem known = fileSystem();
+    Set<Long> former = new TreeSet<>(known.getFormerCallerTokensList());
+    former.add(known.getCallerToken());
+    former.remove(latest.getFileSystem().getCallerToken());
+    former.remove(0L);
+    if (former.isEmpty()) {
+      return latest;
+    }
+    return latest.toBuilder()
+        .setFileSystem(latest.getFileSystem().toBuilder().addAllFormerCallerTokens(former))
+        .build();
   }
 
   Routing current() {

@@ -222,7 +222,7 @@ final class SessionKeeper implements AutoCloseable {
               + fileSystem
               + "' was deleted and recreated under the same name: unmount the old one");
     }
-    return latest;
+    return routes.withFormerTokens(latest);
   }
 
   private ClientSession resumeOrRegister(Deadline deadline) throws ErrorCodeException {

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * Decides which import sources this process may contact.
  *
  * <p>Invariant: the host's AWS credentials sign only for a source whose location and credentials
- * were chosen with an admin token, with the token that this process uses, or with one of {@code
+ * were chosen with an admin token, with a token that this process has used, or with one of {@code
  * tokens}. A uid would prove nothing, because the holder of a token can be root on another host.
  *
  * @param tokens the ids of further tokens to trust
@@ -75,13 +75,14 @@ public record SourcePolicy(List<String> tokens, List<String> profiles, List<Stri
     }
     if (source.getToken() == 0
         || source.getToken() == fileSystem.getCallerToken()
+        || fileSystem.getFormerCallerTokensList().contains(source.getToken())
         || tokens.contains(ANY)
         || tokens.contains(AccessToken.idText(source.getToken()))) {
       return null;
     }
     return ("this host does not use %s for a source at %s that another token (%s) registered: store"
-            + " keys with --store-keys or --access-key, or have an admin register the source with"
-            + " 'curvefs source set %s s3://%s/PREFIX'")
+            + " keys with --store-keys or --access-key, or have an admin check the source in 'curvefs"
+            + " source list' and run 'curvefs source set %s s3://%s/PREFIX'")
         .formatted(
             credentials(source),
             S3Location.of(source).display(),

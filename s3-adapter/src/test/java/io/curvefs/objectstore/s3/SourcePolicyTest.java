@@ -45,6 +45,13 @@ class SourcePolicyTest {
   }
 
   @Test
+  void a_token_that_the_mount_has_replaced_stays_trusted() {
+    FileSystem rotated = FILE_SYSTEM.toBuilder().addFormerCallerTokens(6).build();
+    assertThat(SourcePolicy.DEFAULT.allows(rotated, chain(6).build())).isTrue();
+    assertThat(SourcePolicy.DEFAULT.allows(rotated, chain(8).build())).isFalse();
+  }
+
+  @Test
   void the_lists_restrict_the_sources_of_admins_too() {
     SourcePolicy profiles = new SourcePolicy(ANY, List.of("lab"), ANY);
     assertThat(allows(profiles, profile("lab", 0))).isTrue();
