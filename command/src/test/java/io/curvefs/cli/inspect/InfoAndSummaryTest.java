@@ -3,7 +3,6 @@ package io.curvefs.cli.inspect;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.Parser;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.job.JobCaller;
@@ -210,43 +209,23 @@ class InfoAndSummaryTest extends InspectionFixture {
     assertThat(curvefs("summary", fileSystem, "--by", "size").err()).contains("directory or user");
   }
 
-  private List<String> links(JobCaller caller, InodeId file, InodeId top, InodeId parent)
-      throws IOException {
-    TreeJob job = new InodeInfoJob(mount.meta, new InodeInfoJob.LinkScope(top, parent));
-    return results(job, caller, file, InodeFacts.parser()).get(0).getLinksList().stream()
-        .map(ByteString::toStringUtf8)
-        .toList();
-  }
-
   @Test
-  void info_in_the_mount_shows_only_links_that_the_caller_could_find() throws IOException {
-    InodeId homes = make(1000, root, "homes", FileType.DIRECTORY, 0711);
-    InodeId mine = directory(homes, "mine");
-    InodeId file = write(mine, "file", new byte[0]);
-    String longName = "x".repeat(255); // four of them need more than one piece
-    InodeId deep = mine;
-    for (int level = 0; level < 4; level++) {
-      deep = directory(deep, longName);
-    }
-    String far = (longName + "/").repeat(4) + "far";
-    mount.namespace.mutator().link(file, deep, name("far"));
-    mount.namespace.mutator().link(file, root, name("top"));
-    mount.namespace.mutator().link(file, directory(homes, "unlisted"), name("link"));
-    InodeId team = make(1000, root, "team", FileType.DIRECTORY, 0750);
-    mount.namespace.mutator().link(file, directory(team, "open"), name("link"));
+  void info_in_the_mount_does_not_search_for_hard_links() throws IOException {
+    InodeId file = write(root, "file", new byte[0]);
+    mount.namespace.mutator().link(file, root, name("other-link"));
 
-    assertThat(links(user(7), file, root, mine))
-        .containsExactlyInAnyOrder("homes/mine/file", "homes/mine/" + far, "top");
-    assertThat(links(user(7, 1000), file, root, mine)).hasSize(4).contains("team/open/link");
-    assertThat(links(user(1000), file, root, mine)).hasSize(5);
-    assertThat(links(user(1000), file, mine, mine)).containsExactlyInAnyOrder("file", far);
+    List<InodeFacts> facts =
+        results(new InodeInfoJob(mount.meta), user(7), file, InodeFacts.parser());
+
+    assertThat(facts.get(0).getInode().getNlink()).isEqualTo(2);
+    assertThat(facts.toString()).doesNotContain("other-link");
   }
 
   @Test
   void info_in_the_mount_locates_data_only_for_readers_and_sends_no_keys() throws IOException {
     InodeId file = make(1000, root, "file", FileType.REGULAR, 0640);
     overwrite(file, 0, random(1, 100));
-    TreeJob job = new InodeInfoJob(mount.meta, null);
+    TreeJob job = new InodeInfoJob(mount.meta);
 
     List<InodeFacts> member = results(job, user(7, 1000), file, InodeFacts.parser());
     InodeReport report = new InodeReport(member.get(0), List.of("/file"), 100);

@@ -83,8 +83,7 @@ public final class InodePathResolver {
     }
   }
 
-  /** Returns the directory entries that refer to the inodes. */
-  List<FoundName> names(Collection<Inode> inodes) throws IOException {
+  private List<FoundName> names(Collection<Inode> inodes) throws IOException {
     List<FoundName> names = new ArrayList<>();
     Map<Long, List<Long>> byDirectory = new TreeMap<>(); // key 0: the directory is unknown
     for (Inode inode : inodes) {

@@ -1,16 +1,11 @@
 package io.curvefs.client.tree;
 
 import io.curvefs.client.inspect.MetadataConnection;
-import io.curvefs.client.inspect.ReachableLinkFinder;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
@@ -21,23 +16,14 @@ import io.curvefs.space.VolumeUri;
 import java.io.IOException;
 import java.util.HashSet;
 import java.util.Set;
-import java.util.concurrent.CancellationException;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Describes an inode for {@code curvefs info}. Every caller gets what stat(2) returns and the
  * location of the metadata; only one who may read the inode gets the location of its data. Fields
- * are copied one by one, so that a new field of a message stays in the mount.
- *
- * @param links null if hard links are not wanted
+ * are copied one by one, so that a new field of a message stays in the mount. Other hard links are
+ * not reported, because finding them takes a scan of all directory entries.
  */
-public record InodeInfoJob(MetaClient meta, @Nullable LinkScope links) implements TreeJob {
-  /** The count of directory entries that the search for hard links has read. */
-  public static final String SEARCHED = "searched";
-
-  /** See {@link ReachableLinkFinder#find}. */
-  public record LinkScope(InodeId top, InodeId parent) {}
-
+public record InodeInfoJob(MetaClient meta) implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     MetadataConnection connection = MetadataConnection.of(meta);
@@ -53,39 +39,10 @@ public record InodeInfoJob(MetaClient meta, @Nullable LinkScope links) implement
             .setGroup(group)
             .addAllMetaservers(reads.servers(group))
             .setFileSystem(visible(fileSystem, isReadable));
-    if (links != null && inode.getType() != FileType.DIRECTORY && inode.getNlink() > 1) {
-      findLinks(job, reads, inode, links, facts);
-    }
     job.sendResult(facts.build());
     if (isReadable) {
       Set<Integer> sentSources = new HashSet<>();
       reads.chunks(inode, chunk -> job.sendResult(withSources(chunk, fileSystem, sentSources)));
-    }
-  }
-
-  private static void findLinks(
-      TreeJobContext job,
-      UncachedInodeReader reads,
-      Inode file,
-      LinkScope scope,
-      InodeFacts.Builder facts)
-      throws IOException {
-    long[] counted = {0};
-    ReachableLinkFinder finder =
-        new ReachableLinkFinder(
-            reads,
-            job.caller(),
-            (task, done, total) -> {
-              job.count(SEARCHED, done - counted[0]);
-              counted[0] = done;
-              if (job.isCancelled()) {
-                throw new CancellationException();
-              }
-            });
-    try {
-      facts.addAllLinks(finder.find(file, scope.top, scope.parent));
-    } catch (CancellationException e) {
-      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 

@@ -14,7 +14,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Deleter;
-import io.curvefs.proto.DescribeInode;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
@@ -231,18 +230,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
       case SUMMARIZE -> new SummaryJob(mount.namespace().meta());
-      case DESCRIBE_INODE ->
-          new InodeInfoJob(mount.namespace().meta(), linkScope(request.getDescribeInode()));
+      case DESCRIBE_INODE -> new InodeInfoJob(mount.namespace().meta());
       case FIND_QUOTA -> new QuotaLookupJob(mount.namespace().meta());
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
-  }
-
-  private InodeInfoJob.@Nullable LinkScope linkScope(DescribeInode request)
-      throws ErrorCodeException {
-    return request.getTop().isEmpty()
-        ? null
-        : new InodeInfoJob.LinkScope(redeem(request.getTop()), redeem(request.getParent()));
   }
 
   private InodeId redeem(String ticket) throws ErrorCodeException {
