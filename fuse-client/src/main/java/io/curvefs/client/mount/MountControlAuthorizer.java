@@ -92,8 +92,13 @@ final class MountControlAuthorizer {
 
   /** Whether {@link #require} admits the caller. */
   boolean admits(CallerCredentials caller) {
+    return admits(caller, root);
+  }
+
+  /** Like {@link #admits(CallerCredentials)}, with another directory in place of the root. */
+  boolean admits(CallerCredentials caller, InodeId directory) {
     try {
-      return manages(caller, root);
+      return manages(caller, directory);
     } catch (ErrorCodeException e) {
       return false;
     }

@@ -206,8 +206,8 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
     return switch (name) {
-      case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller), inode);
-      case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller));
+      case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller, inode), inode);
+      case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller, inode));
       case WarmupProtocol.PREFIX + WarmupProtocol.PROBE -> ByteString.EMPTY;
       case WarmupProtocol.PREFIX + WarmupProtocol.PROBLEM ->
           ByteString.copyFromUtf8(unavailableReason());
@@ -226,7 +226,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       if (!inode.equals(root) && !hasWholeMount(caller)) {
         authorizer.require(caller);
       }
-      open().curveFs.set(warmupCaller(caller), inode, value);
+      open().curveFs.set(warmupCaller(caller, root), inode, value);
       return true;
     }
     return open()
@@ -235,15 +235,16 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   }
 
   private Scope scope(CallerCredentials caller, InodeId inode) {
-    return new Scope(inode.equals(root) ? null : inode, warmupCaller(caller));
+    return new Scope(inode.equals(root) ? null : inode, warmupCaller(caller, inode));
   }
 
   /** Root keeps its privileges in another pid namespace, where they cannot be verified. */
-  private WarmupCaller warmupCaller(CallerCredentials caller) {
+  private WarmupCaller warmupCaller(CallerCredentials caller, InodeId inode) {
     return new WarmupCaller(
         caller.uid(),
         authorizer.isAdmin(caller),
         () -> authorizer.admits(caller),
+        () -> authorizer.admits(caller, inode),
         () -> CallerProcess.of(caller, caller.uid() == 0, acls).credentials());
   }
 

@@ -11,14 +11,26 @@ import java.util.function.Supplier;
  *
  * @param isAdmin whether it is root or the user who mounted
  * @param managesCache whether it may pin, evict and cancel any job, which affects other users
+ * @param writesDirectory whether it may write to the directory that received the request
  */
 public record WarmupCaller(
-    int uid, boolean isAdmin, BooleanSupplier managesCache, Supplier<JobCaller> credentials) {
+    int uid,
+    boolean isAdmin,
+    BooleanSupplier managesCache,
+    BooleanSupplier writesDirectory,
+    Supplier<JobCaller> credentials) {
   /** The title of a job whose details the caller may not see. */
   static final String HIDDEN_TITLE = "(a job of another user)";
 
+  /**
+   * If the caller's groups are unknown, so are the files that it may read. Write permission on the
+   * directory then suffices; it reveals no names, because directories are still checked.
+   */
   WarmupOwner asOwner() {
-    return WarmupOwner.of(credentials.get(), managesCache.getAsBoolean());
+    JobCaller user = credentials.get();
+    return WarmupOwner.of(
+        user,
+        managesCache.getAsBoolean() || (user.groups() == null && writesDirectory.getAsBoolean()));
   }
 
   /** Whether the caller may see a job's paths, counts and messages. */

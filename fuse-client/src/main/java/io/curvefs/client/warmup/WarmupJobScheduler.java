@@ -31,6 +31,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -64,6 +65,10 @@ public final class WarmupJobScheduler implements AutoCloseable {
   private static final int UPLOADS_MAX = 32;
   private static final long UPLOAD_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
   private static final long UPLOAD_BYTES_MAX = 1L << 30;
+
+  /** Limits the disk space for the lists of a user's uploads and jobs. Root has no limit. */
+  private static final long USER_LIST_BYTES_MAX = 2L << 30;
+
   private static final int RECORDS_BYTES_MAX = 48 << 10;
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(20);
 
@@ -198,6 +203,25 @@ public final class WarmupJobScheduler implements AutoCloseable {
       discardUpload(upload);
       throw new IOException("a list of paths must not be longer than 1 GiB");
     }
+    if (upload.uid() != 0 && listBytesOf(upload.uid()) > USER_LIST_BYTES_MAX) {
+      discardUpload(upload);
+      throw new IOException(
+          "the path lists of your running and queued jobs would exceed 2 GiB: cancel some jobs,"
+              + " or wait for them");
+    }
+  }
+
+  @GuardedBy("this")
+  private long listBytesOf(int uid) {
+    return Stream.concat(
+            uploads.keySet().stream()
+                .filter(upload -> upload.uid() == uid)
+                .map(upload -> store.upload(upload.name())),
+            active.all().stream()
+                .filter(job -> job.uid() == uid)
+                .map(job -> store.part(job.id(), JobFileKind.LIST)))
+        .mapToLong(list -> list.toFile().length())
+        .sum();
   }
 
   private static void requireToken(String token) throws IOException {

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * The user who submitted a warmup job, as saved with the job. See {@link JobCaller} for the
  * credentials.
  *
- * @param managesCache whether the user may pin and evict, and use files without read permission
+ * @param usesUnreadableFiles whether the user may use files without read permission
  */
 public record WarmupOwner(
     int uid,
@@ -16,12 +16,17 @@ public record WarmupOwner(
     @Nullable Set<Integer> groups,
     long capabilities,
     boolean acls,
-    boolean managesCache) {
+    boolean usesUnreadableFiles) {
   static final WarmupOwner ROOT = of(JobCaller.ROOT, true);
 
-  static WarmupOwner of(JobCaller user, boolean managesCache) {
+  static WarmupOwner of(JobCaller user, boolean usesUnreadableFiles) {
     return new WarmupOwner(
-        user.uid(), user.gid(), user.groups(), user.capabilities(), user.acls(), managesCache);
+        user.uid(),
+        user.gid(),
+        user.groups(),
+        user.capabilities(),
+        user.acls(),
+        usesUnreadableFiles);
   }
 
   JobCaller credentials() {

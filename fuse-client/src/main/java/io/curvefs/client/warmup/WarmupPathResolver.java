@@ -33,7 +33,7 @@ final class WarmupPathResolver {
   private final @Nullable InodeId top;
 
   private final JobCaller user;
-  private final boolean managesCache;
+  private final boolean usesUnreadableFiles;
 
   /** The path cannot be resolved within the mount; this is not a transient error. */
   static final class UnresolvablePathException extends IOException {
@@ -57,7 +57,7 @@ final class WarmupPathResolver {
     this.mountPoint = mountPoint;
     this.top = top;
     this.user = owner.credentials();
-    this.managesCache = owner.managesCache();
+    this.usesUnreadableFiles = owner.usesUnreadableFiles();
   }
 
   /** Returns a resolver for a user, which is confined to the subtree if there is one. */
@@ -75,7 +75,7 @@ final class WarmupPathResolver {
   boolean mayUse(Attributes inode) {
     return inode.isDirectory()
         ? user.may(inode, JobCaller.READ | JobCaller.SEARCH)
-        : managesCache || !inode.isRegular() || user.may(inode, JobCaller.READ);
+        : usesUnreadableFiles || !inode.isRegular() || user.may(inode, JobCaller.READ);
   }
 
   /** Checks that the user may look up names in an inode. */

@@ -23,7 +23,8 @@ import org.junit.jupiter.api.io.TempDir;
 abstract class JobsInMemory {
   static final long PLENTY = 1L << 40;
   static final int MIB = 1 << 20;
-  static final WarmupCaller ADMIN = new WarmupCaller(0, true, () -> true, () -> JobCaller.ROOT);
+  static final WarmupCaller ADMIN =
+      new WarmupCaller(0, true, () -> true, () -> true, () -> JobCaller.ROOT);
 
   @TempDir Path directory;
   final FakeTree tree = new FakeTree();

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 class WarmupControlHandlerTest extends JobsInMemory {
   private static final Scope WHOLE_MOUNT = new Scope(null, ADMIN);
   private static final WarmupCaller USER =
-      new WarmupCaller(0, false, () -> false, () -> JobCaller.ROOT);
+      new WarmupCaller(0, false, () -> false, () -> false, () -> JobCaller.ROOT);
 
   @Test
   void curvefs_asks_through_the_inodes_attribute() throws IOException {

@@ -9,8 +9,10 @@ import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -27,7 +29,11 @@ class WarmupPermissionsTest extends JobsInMemory {
 
   private static WarmupCaller user(int uid, boolean managesCache, Integer... groups) {
     return new WarmupCaller(
-        uid, false, () -> managesCache, () -> new JobCaller(uid, uid, Set.of(groups), 0, true));
+        uid,
+        false,
+        () -> managesCache,
+        () -> false,
+        () -> new JobCaller(uid, uid, Set.of(groups), 0, true));
   }
 
   @BeforeEach
@@ -153,6 +159,53 @@ class WarmupPermissionsTest extends JobsInMemory {
     assertThat(end(jobs, 1).bytesTotal()).isEqualTo(2 + 8 + 1 + 40_000);
     assertThat(xattrs.get(OWNER, list).toStringUtf8()).isEqualTo("finished");
     assertThatThrownBy(() -> xattrs.get(MEMBER, list)).hasMessage(ErrorCode.ENODATA.text());
+  }
+
+  @Test
+  void the_lists_of_one_user_have_a_size_limit() throws IOException {
+    WarmupJobScheduler jobs = open();
+    ByteString path = ByteString.copyFromUtf8("/team\0");
+    tiers.allowed.drainPermits();
+    int running = begin(jobs, OWNER.asOwner(), add(), "/private");
+    jobs.upload(new WarmupJobScheduler.Upload(OWNER.uid(), "first"), path);
+    for (String name : List.of(running + ".list", "upload-1001-first")) {
+      Path sparse = directory.resolve("sparse");
+      try (RandomAccessFile file = new RandomAccessFile(sparse.toFile(), "rw")) {
+        file.write(path.toByteArray());
+        file.setLength(1L << 30);
+      }
+      while (jobs.find(running).orElseThrow().status().bytesTotal() == 0) {
+        pause(); // until the job has read its list
+      }
+      Files.move(sparse, directory.resolve("jobs").resolve(name), StandardCopyOption.ATOMIC_MOVE);
+    }
+    WarmupJobScheduler.Upload second = new WarmupJobScheduler.Upload(OWNER.uid(), "second");
+
+    assertThatThrownBy(() -> jobs.upload(second, path)).hasMessageContaining("exceed 2 GiB");
+    jobs.upload(new WarmupJobScheduler.Upload(MEMBER.uid(), "second"), path);
+    jobs.cancel(running);
+    tiers.allowed.release(1000);
+    end(jobs, running);
+    jobs.upload(second, path);
+  }
+
+  @Test
+  void a_writer_with_unknown_groups_warms_the_files_that_it_can_reach() throws IOException {
+    tree.chmod(tree.file(root, "of-group", 7), 1001, TEAM, 0640);
+    JobCaller pod = new JobCaller(1004, 1004, null, 0, true);
+    JobCaller known = new JobCaller(1004, 1004, Set.of(), 0, true);
+    WarmupCaller writer = new WarmupCaller(1004, false, () -> false, () -> true, () -> pod);
+
+    WarmupJobStatus job = runAs(writer, add(), "/of-group", "/private");
+
+    assertThat(job.bytesTotal()).isEqualTo(7);
+    assertThat(failed(job.id())).containsOnlyKeys("/private");
+    for (WarmupCaller denied :
+        List.of(
+            new WarmupCaller(1004, false, () -> false, () -> false, () -> pod),
+            new WarmupCaller(1004, false, () -> false, () -> true, () -> known))) {
+      assertThat(runAs(denied, add(), "/of-group").bytesTotal()).isZero();
+    }
   }
 
   @Test
