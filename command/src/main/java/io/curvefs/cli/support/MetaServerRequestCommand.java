@@ -3,6 +3,7 @@ package io.curvefs.cli.support;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.error.ErrorCode;
@@ -101,6 +102,9 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
   public boolean lacksToken(MountTable.MountEntry mount) throws IOException {
     if (tokens().isExplicit()) {
       return false;
+    }
+    if (tokens().read().isEmpty() && MountControlClient.of(mount).isAuthenticated()) {
+      return true; // a container may have no route to the metaservers
     }
     MountSourceAddress source = MountSourceAddress.parse(mount.source());
     List<HostPort> servers =

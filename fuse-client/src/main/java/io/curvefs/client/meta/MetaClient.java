@@ -44,6 +44,7 @@ public final class MetaClient implements AutoCloseable {
   private static final int IO_THREADS =
       Math.max(1, Math.min(8, Runtime.getRuntime().availableProcessors() / 4));
 
+  private final ClientCredentials credentials;
   private final RpcClient rpc;
   private final ScheduledExecutorService timer;
   private final MountRoutingTable routes;
@@ -80,7 +81,7 @@ public final class MetaClient implements AutoCloseable {
       MountState state) {
     this.state = state;
     this.clock = clock;
-    ClientCredentials credentials =
+    this.credentials =
         ClientCredentials.of(
             Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
     this.rpc = new RpcClient(IO_THREADS, credentials);
@@ -414,6 +415,11 @@ public final class MetaClient implements AutoCloseable {
   public void detach() {
     sessions.detach();
     close();
+  }
+
+  /** Whether the cluster has accepted a token of this client. */
+  public boolean isAuthenticated() {
+    return credentials.isBoundToCluster();
   }
 
   @Override

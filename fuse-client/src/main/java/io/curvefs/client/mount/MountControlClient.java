@@ -50,6 +50,10 @@ public final class MountControlClient {
     return new MountControlClient(entry.get().point(), entry.get());
   }
 
+  public static MountControlClient of(MountEntry entry) {
+    return new MountControlClient(entry.point(), entry);
+  }
+
   /** Returns all CurveFS mounts of this host that are visible to this process. */
   public static List<MountControlClient> all() throws IOException {
     return MountTable.all().stream()
@@ -108,6 +112,11 @@ public final class MountControlClient {
    */
   public long pid() throws IOException {
     return Long.parseLong(get(MountControlHandler.PID));
+  }
+
+  /** Whether the mount uses a token. False also if its version is too old to tell. */
+  public boolean isAuthenticated() throws IOException {
+    return channel.find(MountControlHandler.AUTHENTICATED, Errno.EOPNOTSUPP, Errno.ENODATA) != null;
   }
 
   /** Returns the endpoint and bucket. */

@@ -12,6 +12,7 @@ import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.function.BooleanSupplier;
 import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.Nullable;
 
@@ -45,6 +46,7 @@ final class MountControlHandler implements ControlXattrs {
 
   private final String bucket;
   private final String accessLog;
+  private final BooleanSupplier isAuthenticated;
 
   private final PrometheusMeterRegistry registry;
   private final ActivitySampler activity;
@@ -81,6 +83,7 @@ final class MountControlHandler implements ControlXattrs {
   MountControlHandler(
       String bucket,
       String accessLog,
+      BooleanSupplier isAuthenticated,
       PrometheusMeterRegistry registry,
       ActivitySampler activity,
       UploadBacklog backlog,
@@ -93,6 +96,7 @@ final class MountControlHandler implements ControlXattrs {
     this.succession = succession;
     this.bucket = bucket;
     this.accessLog = accessLog;
+    this.isAuthenticated = isAuthenticated;
     this.registry = registry;
     this.activity = activity;
     this.backlog = backlog;
@@ -126,6 +130,7 @@ final class MountControlHandler implements ControlXattrs {
       case PID -> ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
       case BUCKET -> ByteString.copyFromUtf8(bucket);
       case ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
+      case AUTHENTICATED -> isAuthenticated.getAsBoolean() ? ByteString.EMPTY : null;
       case STATS -> {
         StringBuilder text = new StringBuilder();
         MeterValues.of(registry)

@@ -216,6 +216,7 @@ public final class MountProcess implements AutoCloseable {
           new MountControlHandler(
               path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
+              meta::isAuthenticated,
               registry,
               new ActivitySampler(
                   jobs,

@@ -44,6 +44,9 @@ public interface ControlXattrs {
   /** Like {@link #ACTIVITY}, and counts the descendants of the caller's parent separately. */
   String ACTIVITY_OF_SIBLINGS = ACTIVITY + ".siblings";
 
+  /** Exists, with an empty value, if the mount has authenticated to its cluster with a token. */
+  String AUTHENTICATED = "system.curvefs.authenticated";
+
   /** Exists, with an empty value, on a file that reads any of its bytes from an import source. */
   String HAS_IMPORTED = PREFIX + "clone.has_imported";
 

@@ -57,6 +57,7 @@ public final class XattrHandler {
     return text.startsWith(ControlXattrs.TREE_PREFIX)
         || text.startsWith(ControlXattrs.WARMUP_PREFIX)
         || text.startsWith(ControlXattrs.ACTIVITY)
+        || text.equals(ControlXattrs.AUTHENTICATED)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))
         || text.startsWith(ControlXattrs.PREFIX);
