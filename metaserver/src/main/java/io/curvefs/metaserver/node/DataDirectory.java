@@ -314,10 +314,12 @@ public final class DataDirectory implements AutoCloseable {
   private void save() throws IOException {
     Path file = root.resolve(IDENTITY);
     Path next = root.resolve(IDENTITY + ".new");
-    Files.deleteIfExists(next);
-    try (Writer writer =
-        Files.newBufferedWriter(Files.createFile(next, LocalFiles.OWNER_ONLY_FILE))) {
-      identity.store(writer, "Which server and cluster this directory belongs to");
+    try {
+      Files.deleteIfExists(next);
+      try (Writer writer =
+          Files.newBufferedWriter(Files.createFile(next, LocalFiles.OWNER_ONLY_FILE))) {
+        identity.store(writer, "Which server and cluster this directory belongs to");
+      }
     } catch (IOException e) {
       throw new IOException(
           "cannot write "

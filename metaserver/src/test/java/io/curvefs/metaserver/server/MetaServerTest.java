@@ -219,6 +219,7 @@ class MetaServerTest {
   @Test
   void a_disk_that_takes_nothing_is_named() throws IOException {
     Path next = Files.createDirectory(directory.resolve("identity.properties.new"));
+    Files.createFile(next.resolve("prevents-removal"));
     assertThatThrownBy(() -> DataDirectory.open(alone(1)))
         .hasMessageContainingAll("cannot write " + next, "free up space");
   }
