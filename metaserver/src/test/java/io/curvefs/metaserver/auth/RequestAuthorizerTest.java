@@ -423,7 +423,8 @@ class RequestAuthorizerTest {
             "COORDINATE list_block_groups",
             "COORDINATE balance",
             "COORDINATE list_tokens",
-            "COORDINATE list_clients");
+            "COORDINATE list_clients",
+            "COORDINATE rank_jobs");
     int writer = session(admin, "ours", false);
     assertThatThrownBy(
             () ->
