@@ -103,6 +103,18 @@ class PermissionMatrixTest {
 
   @Test
   void commands_have_the_outcomes_of_system_calls() throws IOException, URISyntaxException {
+    compareOnAllMounts(
+        List.of(PermissionTree.MIXED, PermissionTree.TEAM), List.of(PermissionTree.MIXED));
+  }
+
+  @Test
+  @Tag("long")
+  void they_do_so_on_all_kinds_of_trees() throws IOException, URISyntaxException {
+    compareOnAllMounts(PermissionTree.ALL, PermissionTree.ALL);
+  }
+
+  private void compareOnAllMounts(List<PermissionTree> onHost, List<PermissionTree> onBindMount)
+      throws IOException, URISyntaxException {
     prepareFileSystem();
     addUser("owner", OWNER, OWNER);
     addUser("member", MEMBER, GROUP);
@@ -110,9 +122,9 @@ class PermissionMatrixTest {
     Path project = mount.path("project");
     Path bound = Files.createDirectory(directory.resolve("bound"));
 
-    runRows("host", mount.root(), project, PermissionTree.ALL);
+    runRows("host", mount.root(), project, onHost);
     changeMounts("mount --bind %s %s; umount -l %s".formatted(project, bound, mount.root()));
-    runRows("bind", bound, bound, PermissionTree.ALL);
+    runRows("bind", bound, bound, onBindMount);
     changeMounts("mount -o remount,bind,ro " + bound);
     runRows("read-only", bound, bound, List.of(PermissionTree.MIXED));
 
